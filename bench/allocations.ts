@@ -15,8 +15,8 @@ import { fillFrom, SeededRandom } from '../src/util/random.ts'
 import { makeCompound, PacketReader } from '../src/wire/framing/packet.ts'
 import { Claim, readAlive } from '../src/wire/messages/claim.ts'
 import { readPing, writeAck, writePing } from '../src/wire/messages/pings.ts'
-import { aliveMessage, eventMessage } from '../test/harness/messages.ts'
-import { utf8 } from '../test/harness/text.ts'
+import { aliveMessage, eventMessage } from '../test/support/messages.ts'
+import { utf8 } from '../test/support/text.ts'
 
 /** The number of calls until V8 has optimized the code. */
 const WARM = 20_000

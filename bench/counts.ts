@@ -18,8 +18,8 @@ import { writeSuspect } from '../src/wire/messages/claim.ts'
 import { writeAck, writePing } from '../src/wire/messages/pings.ts'
 import { Writer } from '../src/wire/msgpack/writer.ts'
 import { encodeTags } from '../src/wire/tags.ts'
-import { aliveMessage, eventMessage, stateOf } from '../test/harness/messages.ts'
-import { utf8 } from '../test/harness/text.ts'
+import { aliveMessage, eventMessage, stateOf } from '../test/support/messages.ts'
+import { utf8 } from '../test/support/text.ts'
 
 export type Counts = Record<string, number>
 

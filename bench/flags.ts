@@ -1,8 +1,8 @@
 /** The command line of `npm run bench`. */
 import { join } from 'node:path'
-import { readReport } from '../test/harness/report/files.ts'
-import type { Report } from '../test/harness/report/report.ts'
-import { Usage, wholeNumber } from '../test/harness/usage.ts'
+import { readReport } from '../test/support/report/files.ts'
+import type { Report } from '../test/support/report/report.ts'
+import { Usage, wholeNumber } from '../test/support/usage.ts'
 import { MIN_MEMBERS } from './large/trial.ts'
 import { SECTIONS, type Section, type Settings, sectionOf } from './sections.ts'
 

@@ -1,8 +1,8 @@
 /** The programs and privileges that sections can use besides Node.js. */
-import { brokerVersion } from '../test/harness/processes/brokers.ts'
-import { hasOwnNetwork } from '../test/harness/processes/own-network.ts'
-import { MISSING_COMMITS } from '../test/harness/released.ts'
-import { serfVersion } from '../test/harness/report/machine.ts'
+import { brokerVersion } from '../test/support/processes/brokers.ts'
+import { hasOwnNetwork } from '../test/support/processes/own-network.ts'
+import { MISSING_COMMITS } from '../test/support/released.ts'
+import { serfVersion } from '../test/support/report/machine.ts'
 import { hasFirewall } from './large/firewall.ts'
 import { hasSerfLibrary } from './members/serf-library-process.ts'
 

@@ -2,8 +2,8 @@
  * Runs one section, in a process group of its own. Whatever the section has started ends with that
  * group, and no section inherits the heap or the compiled code of another.
  */
-import type { SectionResult } from '../test/harness/report/report.ts'
-import { FlagError } from '../test/harness/usage.ts'
+import type { SectionResult } from '../test/support/report/report.ts'
+import { FlagError } from '../test/support/usage.ts'
 import { type Settings, sectionOf } from './sections.ts'
 
 export interface SectionOrder {

@@ -1,5 +1,5 @@
 /** The sections of `npm run bench`, in the order of the report. Each has a file of its name in `sections/`. */
-import type { Context, SectionResult } from '../test/harness/report/report.ts'
+import type { Context, SectionResult } from '../test/support/report/report.ts'
 import type { Requirement } from './requirements.ts'
 
 /** The part of a context that flags choose. */

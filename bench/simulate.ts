@@ -11,8 +11,8 @@ import {
   SMALL_POOLS,
   scenarioOf,
   shrink,
-} from '../test/harness/simulated/simulator.ts'
-import { Usage, wholeNumber } from '../test/harness/usage.ts'
+} from '../test/support/simulated/simulator.ts'
+import { Usage, wholeNumber } from '../test/support/usage.ts'
 import { runCampaign } from './simulated/campaign.ts'
 import { POOL_SCENARIOS, runPool } from './simulated/measure.ts'
 

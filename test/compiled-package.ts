@@ -5,7 +5,7 @@
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { checkout } from './helpers/checkout.ts'
+import { checkout } from './support/checkout.ts'
 
 const read = (file: string) => JSON.parse(readFileSync(join(checkout, file), 'utf8'))
 

@@ -3,9 +3,9 @@
  * counts toward its timeout. Prints the directory of each line of Node.js as `LINE DIRECTORY`.
  */
 import { dirname } from 'node:path'
-import { RELEASES, type Release, releasedFolder } from './helpers/released.ts'
-import { IS_RELEASE } from './helpers/scale.ts'
 import { bundlers, consumer, hosts, NODE_LINES, nodeBinary, officialNode } from './packaging/installations.ts'
+import { RELEASES, type Release, releasedFolder } from './support/released.ts'
+import { IS_RELEASE } from './support/scale.ts'
 
 async function installNodes(): Promise<void> {
   for (const line of NODE_LINES) console.log(line, dirname(await nodeBinary(line)))

@@ -4,10 +4,10 @@
  */
 import { chmodSync, cpSync, readdirSync, readFileSync, symlinkSync } from 'node:fs'
 import { dirname, join, relative, resolve, sep } from 'node:path'
-import { checkout } from './helpers/checkout.ts'
-import { temporaryFolder } from './helpers/local.ts'
-import { PREVIOUS_RELEASE, releasedFolder } from './helpers/released.ts'
 import { isForRelease } from './stages.ts'
+import { checkout } from './support/checkout.ts'
+import { temporaryFolder } from './support/local.ts'
+import { PREVIOUS_RELEASE, releasedFolder } from './support/released.ts'
 
 const FROM_RELEASE = ['README.md', 'README.ko.md', 'docs', 'test', 'dist/test', 'dist/bench']
 const FROM_THIS_BUILD = [

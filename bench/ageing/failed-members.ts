@@ -4,9 +4,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Cluster } from 'folkmoot'
 import { makeCompound } from '../../src/wire/framing/packet.ts'
 import { MESSAGE } from '../../src/wire/message-types.ts'
-import { alive, claim } from '../../test/harness/messages.ts'
-import { ownCpuMs } from '../../test/harness/processes/process-cost.ts'
-import { utf8 } from '../../test/harness/text.ts'
+import { alive, claim } from '../../test/support/messages.ts'
+import { ownCpuMs } from '../../test/support/processes/process-cost.ts'
+import { utf8 } from '../../test/support/text.ts'
 import { PackedCluster } from '../members/packed.ts'
 
 const ROUNDS = 10

@@ -1,6 +1,6 @@
 /** The virtual time until a member lists all others as failed, after their hosts have vanished. */
 import { dropAnnouncements } from '../../src/simulator/preformed-pool.ts'
-import { World } from '../../test/harness/simulated/simulator.ts'
+import { World } from '../../test/support/simulated/simulator.ts'
 
 const MIN_PREFORMED_MEMBERS = 20
 const SETTLE_MS = 3_000

@@ -1,5 +1,5 @@
 /** One simulated join, with a DNS name that has the address of every member. */
-import { World } from '../../test/harness/simulated/simulator.ts'
+import { World } from '../../test/support/simulated/simulator.ts'
 
 export interface JoinCost {
   exchanges: number

@@ -5,7 +5,7 @@
 import type { Cluster } from 'folkmoot'
 import { presence } from 'folkmoot/presence'
 import { type SimulatedProcess, type Simulation, simulate } from 'folkmoot/simulator'
-import { heldBytes, ownCpuMs } from '../../test/harness/processes/process-cost.ts'
+import { heldBytes, ownCpuMs } from '../../test/support/processes/process-cost.ts'
 
 export const MEMBERS = 20
 export const OLD_MEMBERS = 4

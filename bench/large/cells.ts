@@ -1,6 +1,6 @@
 /** The measurements of several tries as cells of a table. */
-import type { Cell } from '../../test/harness/report/report.ts'
-import { formatNumber, spreadOf } from '../../test/harness/report/statistics.ts'
+import type { Cell } from '../../test/support/report/report.ts'
+import { formatNumber, spreadOf } from '../../test/support/report/statistics.ts'
 import type { Measurement } from './large-cluster.ts'
 
 /** The median with its range. If a try reached its limit, the cell lists every try instead. */

@@ -1,6 +1,6 @@
 /** Network partitions between the packs on the loopback of this process's namespace. */
-import { run, works } from '../../test/harness/processes/namespaces.ts'
-import { hasOwnNetwork } from '../../test/harness/processes/own-network.ts'
+import { run, works } from '../../test/support/processes/namespaces.ts'
+import { hasOwnNetwork } from '../../test/support/processes/own-network.ts'
 import type { Pack } from './pack.ts'
 
 let tables = 0

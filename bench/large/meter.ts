@@ -1,7 +1,7 @@
 /** The traffic, CPU time and memory of a large cluster, read from the kernel. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { type Traffic, trafficSoFar } from '../../test/harness/processes/own-network.ts'
-import { cpuOf, memoryOf } from '../../test/harness/processes/process-cost.ts'
+import { type Traffic, trafficSoFar } from '../../test/support/processes/own-network.ts'
+import { cpuOf, memoryOf } from '../../test/support/processes/process-cost.ts'
 import { type Kind, membersOf, type Pack } from './pack.ts'
 
 /** Totals of all members, over `ms` milliseconds. */

@@ -12,8 +12,8 @@ import { type ChildProcessByStdio, spawn } from 'node:child_process'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import type { Readable, Writable } from 'node:stream'
-import { kill, killAtExit } from '../../test/harness/processes/child-process.ts'
-import { PREVIOUS_RELEASE, releasedLibrary } from '../../test/harness/released.ts'
+import { kill, killAtExit } from '../../test/support/processes/child-process.ts'
+import { PREVIOUS_RELEASE, releasedLibrary } from '../../test/support/released.ts'
 import { goProgram } from '../members/serf-library-process.ts'
 
 /** `previous` is the previous release of Folkmoot. */

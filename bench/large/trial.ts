@@ -4,9 +4,9 @@
  */
 import { availableParallelism } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { hasOwnNetwork, runInOwnNetwork } from '../../test/harness/processes/own-network.ts'
-import { PREVIOUS_RELEASE, releasedFolder } from '../../test/harness/released.ts'
-import type { Context } from '../../test/harness/report/report.ts'
+import { hasOwnNetwork, runInOwnNetwork } from '../../test/support/processes/own-network.ts'
+import { PREVIOUS_RELEASE, releasedFolder } from '../../test/support/released.ts'
+import type { Context } from '../../test/support/report/report.ts'
 import { hasSerfLibrary } from '../members/serf-library-process.ts'
 import { hasFirewall } from './firewall.ts'
 import { type Formation, LargeCluster, type Measurement } from './large-cluster.ts'

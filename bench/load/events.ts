@@ -5,7 +5,7 @@
 import { createSocket, type Socket } from 'node:dgram'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { makeCompound } from '../../src/wire/framing/packet.ts'
-import { aliveMessage, eventMessage, updateMessage } from '../../test/harness/messages.ts'
+import { aliveMessage, eventMessage, updateMessage } from '../../test/support/messages.ts'
 import type { SendOrder, SendReport, UpdateOrder, UpdateReport } from './process.ts'
 
 /** A packet with events whose Lamport times can be changed. */

@@ -3,7 +3,7 @@
  * stalled for 4 ms, the acks of that time are left out, since they would seem late.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Pinger } from '../../test/harness/pinger.ts'
+import { Pinger } from '../../test/support/pinger.ts'
 import type { PingOrder, PingReport } from './process.ts'
 
 const LATE_ACKS_MS = 500

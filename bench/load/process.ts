@@ -6,8 +6,8 @@
 
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
-import type { Hosts } from '../../test/harness/messages.ts'
-import { killAtExit } from '../../test/harness/processes/child-process.ts'
+import type { Hosts } from '../../test/support/messages.ts'
+import { killAtExit } from '../../test/support/processes/child-process.ts'
 
 export interface SendOrder {
   type: 'send'

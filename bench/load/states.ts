@@ -2,8 +2,8 @@ import { createServer } from 'node:net'
 import { StreamReader } from '../../src/wire/framing/stream-reader.ts'
 import { Claim, readPushPullNode } from '../../src/wire/messages/claim.ts'
 import { Reader } from '../../src/wire/msgpack/reader.ts'
-import { respondingSocket } from '../../test/harness/fake-members.ts'
-import { type Hosts, stateWith } from '../../test/harness/messages.ts'
+import { respondingSocket } from '../../test/support/fake-members.ts'
+import { type Hosts, stateWith } from '../../test/support/messages.ts'
 import type { ServeReport } from './process.ts'
 
 const FRAMING = { compression: false, label: new Uint8Array(0) }

@@ -4,9 +4,9 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { runInOwnNetwork, trafficSoFar } from '../../test/harness/processes/own-network.ts'
-import { cpuOf, memoryOf } from '../../test/harness/processes/process-cost.ts'
-import { median } from '../../test/harness/report/statistics.ts'
+import { runInOwnNetwork, trafficSoFar } from '../../test/support/processes/own-network.ts'
+import { cpuOf, memoryOf } from '../../test/support/processes/process-cost.ts'
+import { median } from '../../test/support/report/statistics.ts'
 import { type MemberKind, ProcessCluster, starterOf, type Times } from './process-cluster.ts'
 
 export interface TrialOrder {

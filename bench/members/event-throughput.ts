@@ -4,10 +4,10 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { MemberHost } from '../../test/harness/processes/member-host.ts'
-import { runInOwnNetwork, trafficSoFar } from '../../test/harness/processes/own-network.ts'
-import { cpuOf } from '../../test/harness/processes/process-cost.ts'
-import { quantile } from '../../test/harness/report/statistics.ts'
+import { MemberHost } from '../../test/support/processes/member-host.ts'
+import { runInOwnNetwork, trafficSoFar } from '../../test/support/processes/own-network.ts'
+import { cpuOf } from '../../test/support/processes/process-cost.ts'
+import { quantile } from '../../test/support/report/statistics.ts'
 import { waitUntilSteady } from './measured-member.ts'
 
 export type Rate = number | 'loop'

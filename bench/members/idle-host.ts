@@ -4,12 +4,12 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { BUNDLE } from '../../test/harness/processes/member-host.ts'
-import { MessagingProcess } from '../../test/harness/processes/messaging-process.ts'
-import { run } from '../../test/harness/processes/namespaces.ts'
-import { runInOwnNetwork } from '../../test/harness/processes/own-network.ts'
-import { cpuOf } from '../../test/harness/processes/process-cost.ts'
-import { PREVIOUS_RELEASE, releasedLibrary } from '../../test/harness/released.ts'
+import { BUNDLE } from '../../test/support/processes/member-host.ts'
+import { MessagingProcess } from '../../test/support/processes/messaging-process.ts'
+import { run } from '../../test/support/processes/namespaces.ts'
+import { runInOwnNetwork } from '../../test/support/processes/own-network.ts'
+import { cpuOf } from '../../test/support/processes/process-cost.ts'
+import { PREVIOUS_RELEASE, releasedLibrary } from '../../test/support/released.ts'
 import { SerfAgentProcess } from './serf-agent-process.ts'
 
 /** Members with the same options. All groups but that of Serf agents form one cluster. */

@@ -5,7 +5,7 @@
  */
 import type { Readable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { PREVIOUS_RELEASE, releasedLibrary } from '../../test/harness/released.ts'
+import { PREVIOUS_RELEASE, releasedLibrary } from '../../test/support/released.ts'
 import { FolkmootProcess } from './folkmoot-process.ts'
 import { SerfAgentProcess } from './serf-agent-process.ts'
 import { SerfLibraryProcess } from './serf-library-process.ts'

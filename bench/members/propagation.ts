@@ -3,7 +3,7 @@
  * `node propagation.js own|shared ORDER` prints the times.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { runInOwnNetwork } from '../../test/harness/processes/own-network.ts'
+import { runInOwnNetwork } from '../../test/support/processes/own-network.ts'
 import {
   type AskingMember,
   type MemberKind,

@@ -12,8 +12,8 @@ import type { RpcClient } from '../../src/agent/rpc/client.ts'
 import { HANDSHAKE, REQUEST_HEADER, RPC_VERSION, STREAM } from '../../src/agent/rpc/records.ts'
 import { RpcWriter } from '../../src/agent/rpc/writer.ts'
 import { dialAgent } from '../../src/cli/connect.ts'
-import { EVENT_NAME } from '../../test/harness/messages.ts'
-import { killAtExit } from '../../test/harness/processes/child-process.ts'
+import { EVENT_NAME } from '../../test/support/messages.ts'
+import { killAtExit } from '../../test/support/processes/child-process.ts'
 import type { MeasuredMember } from './measured-member.ts'
 
 /** The payload of every event that it sends. */

@@ -10,7 +10,7 @@ import { createServer } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { median } from '../../test/harness/report/statistics.ts'
+import { median } from '../../test/support/report/statistics.ts'
 
 export type Sharing = 'nothing' | 'shared' | 'each'
 

@@ -1,5 +1,5 @@
 /** The first published message in a large simulated cluster, which opens a link to every member. */
-import { mainThreadTime } from '../../test/harness/processes/process-cost.ts'
+import { mainThreadTime } from '../../test/support/processes/process-cost.ts'
 import { packedSimulate } from '../members/packed.ts'
 
 const HOUR_MS = 3_600_000

@@ -1,8 +1,8 @@
 /** Links between real processes: how soon a kill rejects requests, and what a flood does to pings. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Cluster, ClusterOptions } from 'folkmoot'
-import { BUNDLE } from '../../test/harness/processes/member-host.ts'
-import { FLOODED, MessagingProcess } from '../../test/harness/processes/messaging-process.ts'
+import { BUNDLE } from '../../test/support/processes/member-host.ts'
+import { FLOODED, MessagingProcess } from '../../test/support/processes/messaging-process.ts'
 import { PackedCluster } from '../members/packed.ts'
 
 export const PENDING_REQUESTS = 100

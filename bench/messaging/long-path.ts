@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { kill, killAtExit } from '../../test/harness/processes/child-process.ts'
+import { kill, killAtExit } from '../../test/support/processes/child-process.ts'
 import {
   hasNamespaces,
   inNamespace,
@@ -12,7 +12,7 @@ import {
   run,
   type Scope,
   works,
-} from '../../test/harness/processes/namespaces.ts'
+} from '../../test/support/processes/namespaces.ts'
 
 export interface Path {
   roundTripMs: number

@@ -1,6 +1,6 @@
 /** One process of the messaging benchmark. It runs the same handlers and loops for every system. */
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
-import { serveCalls } from '../../test/harness/processes/child-process.ts'
+import { serveCalls } from '../../test/support/processes/child-process.ts'
 import { CLIENTS, type SystemName } from './clients/all.ts'
 import { type Address, type Client, type Incoming, type Outgoing, parseJson } from './clients/client.ts'
 import { clockMs, TimelineRecorder } from './timeline.ts'

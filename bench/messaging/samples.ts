@@ -1,5 +1,5 @@
 /** Measures a workload. The systems take turns, so that other work on the machine affects all. */
-import { quantile } from '../../test/harness/report/statistics.ts'
+import { quantile } from '../../test/support/report/statistics.ts'
 import type { SystemName } from './clients/all.ts'
 import { longPath } from './long-path.ts'
 import { LOOPBACK, System } from './system.ts'

@@ -1,6 +1,6 @@
 /** The compared systems. Unlike in the section `messaging`, each caller gives up at a short timeout. */
 import { createServer } from 'node:http'
-import { HOST } from '../../test/harness/processes/brokers.ts'
+import { HOST } from '../../test/support/processes/brokers.ts'
 import { listen, whenReady } from '../messaging/clients/client.ts'
 import type { Handler } from './handlers.ts'
 

@@ -1,5 +1,5 @@
 /** What the protection against overload costs while there is none: CPU time beside 0.5.0. */
-import type { Size } from '../../test/harness/report/report.ts'
+import type { Size } from '../../test/support/report/report.ts'
 import type { HandlerName } from './handlers.ts'
 import { type Pair, withPair } from './pair.ts'
 

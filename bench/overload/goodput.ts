@@ -1,7 +1,7 @@
 /** What a responder delivers at multiples of its capacity. */
-import { slowestCheck } from '../../test/harness/overload/health-check.ts'
-import type { Size } from '../../test/harness/report/report.ts'
-import { median, quantile } from '../../test/harness/report/statistics.ts'
+import { slowestCheck } from '../../test/support/overload/health-check.ts'
+import type { Size } from '../../test/support/report/report.ts'
+import { median, quantile } from '../../test/support/report/statistics.ts'
 import { type SystemName, TIMEOUT_MS } from './clients.ts'
 import type { HandlerName } from './handlers.ts'
 import { requestPages } from './pages.ts'

@@ -1,6 +1,6 @@
 /** The handlers of the overload benchmark, which are the same for every system. */
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { ConnectionPool } from '../../test/harness/overload/connection-pool.ts'
+import { ConnectionPool } from '../../test/support/overload/connection-pool.ts'
 
 const COMPUTE_MS = 2
 const POOL_SIZE = 4

@@ -1,8 +1,8 @@
 /** The responder's own HTTP traffic, which competes with its handlers for the main thread. */
 import { once } from 'node:events'
 import { Agent, createServer, get } from 'node:http'
-import { closedLoop } from '../../test/harness/overload/loops.ts'
-import { HOST } from '../../test/harness/processes/brokers.ts'
+import { closedLoop } from '../../test/support/overload/loops.ts'
+import { HOST } from '../../test/support/processes/brokers.ts'
 import { listen } from '../messaging/clients/client.ts'
 
 export const PAGE_MS = 3

@@ -1,9 +1,9 @@
 /** A responder and its caller, each in a process, and their broker if the system has one. */
 import { type ChildProcess, fork } from 'node:child_process'
-import { isBroker, startBroker } from '../../test/harness/processes/brokers.ts'
-import { Calls, kill, killAtExit } from '../../test/harness/processes/child-process.ts'
-import { cpuOf, memoryOf } from '../../test/harness/processes/process-cost.ts'
-import { PREVIOUS_RELEASE, releasedLibrary } from '../../test/harness/released.ts'
+import { isBroker, startBroker } from '../../test/support/processes/brokers.ts'
+import { Calls, kill, killAtExit } from '../../test/support/processes/child-process.ts'
+import { cpuOf, memoryOf } from '../../test/support/processes/process-cost.ts'
+import { PREVIOUS_RELEASE, releasedLibrary } from '../../test/support/released.ts'
 import type { SystemName } from './clients.ts'
 import type { HandlerName } from './handlers.ts'
 import type { OverloadFunctions } from './program.ts'

@@ -1,7 +1,7 @@
 /** The responder or the caller of the overload benchmark. */
-import { serveHealth } from '../../test/harness/overload/health-check.ts'
-import { closedLoop, during, openLoop } from '../../test/harness/overload/loops.ts'
-import { serveCalls } from '../../test/harness/processes/child-process.ts'
+import { serveHealth } from '../../test/support/overload/health-check.ts'
+import { closedLoop, during, openLoop } from '../../test/support/overload/loops.ts'
+import { serveCalls } from '../../test/support/processes/child-process.ts'
 import { type Call, CLIENTS, type Outcome, type SystemName, TIMEOUT_MS } from './clients.ts'
 import { HANDLERS, type HandlerName } from './handlers.ts'
 import { servePages } from './pages.ts'

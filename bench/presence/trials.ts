@@ -2,11 +2,11 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { startBroker } from '../../test/harness/processes/brokers.ts'
-import { Calls, kill, killAtExit } from '../../test/harness/processes/child-process.ts'
-import { runInOwnNetwork, trafficSoFar } from '../../test/harness/processes/own-network.ts'
-import { cpuOf } from '../../test/harness/processes/process-cost.ts'
-import { median, quantile } from '../../test/harness/report/statistics.ts'
+import { startBroker } from '../../test/support/processes/brokers.ts'
+import { Calls, kill, killAtExit } from '../../test/support/processes/child-process.ts'
+import { runInOwnNetwork, trafficSoFar } from '../../test/support/processes/own-network.ts'
+import { cpuOf } from '../../test/support/processes/process-cost.ts'
+import { median, quantile } from '../../test/support/report/statistics.ts'
 import type { PresenceBenchFunctions, SystemName } from './program.ts'
 
 export const PROCESSES = 5

@@ -2,9 +2,9 @@
  * Clusters of real processes, one of Folkmoot members and one of Serf agents: the time until all
  * list each other, and the cost of an idle member. Each cluster has its own network namespace.
  */
-import { hasOwnNetwork } from '../../test/harness/processes/own-network.ts'
-import { serfVersion } from '../../test/harness/report/machine.ts'
-import type { Context, SectionResult, Table } from '../../test/harness/report/report.ts'
+import { hasOwnNetwork } from '../../test/support/processes/own-network.ts'
+import { serfVersion } from '../../test/support/report/machine.ts'
+import type { Context, SectionResult, Table } from '../../test/support/report/report.ts'
 import { type Trial, trial } from '../members/cold-cluster.ts'
 import type { MemberKind } from '../members/process-cluster.ts'
 

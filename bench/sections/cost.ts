@@ -5,8 +5,8 @@
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import type { Context, SectionResult } from '../../test/harness/report/report.ts'
-import { median, spreadOf, valuesOf } from '../../test/harness/report/statistics.ts'
+import type { Context, SectionResult } from '../../test/support/report/report.ts'
+import { median, spreadOf, valuesOf } from '../../test/support/report/statistics.ts'
 import type { Held, ProcessCost } from '../members/cost-program.ts'
 
 const PROGRAM = fileURLToPath(new URL('../members/cost-program.js', import.meta.url))

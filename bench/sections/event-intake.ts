@@ -2,8 +2,8 @@
  * Received and sent user events: the processor time of a receiving member at rising rates, lost
  * events, and the processor time of a sending member. Folkmoot and Serf take turns.
  */
-import { cpuOf } from '../../test/harness/processes/process-cost.ts'
-import type { Context, Plot, SectionResult, Table } from '../../test/harness/report/report.ts'
+import { cpuOf } from '../../test/support/processes/process-cost.ts'
+import type { Context, Plot, SectionResult, Table } from '../../test/support/report/report.ts'
 import {
   formatNumber,
   pairOfSeries,
@@ -11,7 +11,7 @@ import {
   ratios,
   spreadOf,
   valuesOf,
-} from '../../test/harness/report/statistics.ts'
+} from '../../test/support/report/statistics.ts'
 import { Peer } from '../load/process.ts'
 import { FolkmootProcess } from '../members/folkmoot-process.ts'
 import { type EmbeddedMember, type MeasuredMember, waitUntilSteady } from '../members/measured-member.ts'

@@ -1,7 +1,7 @@
 /** The rate and latency of user events in a small cluster. */
-import { BUNDLE } from '../../test/harness/processes/member-host.ts'
-import { PREVIOUS_RELEASE, releasedLibrary } from '../../test/harness/released.ts'
-import type { Context, SectionResult } from '../../test/harness/report/report.ts'
+import { BUNDLE } from '../../test/support/processes/member-host.ts'
+import { PREVIOUS_RELEASE, releasedLibrary } from '../../test/support/released.ts'
+import type { Context, SectionResult } from '../../test/support/report/report.ts'
 import { eventStreams, type Stream } from '../members/event-throughput.ts'
 
 const FULL = { processes: 8, rates: [1_000, 'loop'], durationMs: 5_000 } as const

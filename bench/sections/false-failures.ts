@@ -3,9 +3,9 @@
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { ClusterOptions } from '../../src/options/options.ts'
-import { PREVIOUS_RELEASE, releasedFolder } from '../../test/harness/released.ts'
-import type { Context, SectionResult } from '../../test/harness/report/report.ts'
-import { type SimulatedNode, World } from '../../test/harness/simulated/simulator.ts'
+import { PREVIOUS_RELEASE, releasedFolder } from '../../test/support/released.ts'
+import type { Context, SectionResult } from '../../test/support/report/report.ts'
+import { type SimulatedNode, World } from '../../test/support/simulated/simulator.ts'
 
 const MEMBERS = 12
 const SEEDS = { full: 50, quick: 1 }

@@ -1,8 +1,8 @@
 /** The first seconds of new services, with and without a step that prepares their connections. */
-import { brokerVersion, isBroker } from '../../test/harness/processes/brokers.ts'
-import type { Context, SectionResult } from '../../test/harness/report/report.ts'
-import { spreadOf, valuesOf } from '../../test/harness/report/statistics.ts'
-import { checkNames } from '../../test/harness/usage.ts'
+import { brokerVersion, isBroker } from '../../test/support/processes/brokers.ts'
+import type { Context, SectionResult } from '../../test/support/report/report.ts'
+import { spreadOf, valuesOf } from '../../test/support/report/statistics.ts'
+import { checkNames } from '../../test/support/usage.ts'
 import { CLIENTS, type SystemName } from '../messaging/clients/all.ts'
 import { type Sample, START_MS, sample } from '../messaging/samples.ts'
 import { LOOPBACK, System } from '../messaging/system.ts'

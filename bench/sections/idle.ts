@@ -1,8 +1,8 @@
-import { PREVIOUS_RELEASE } from '../../test/harness/released.ts'
-import { serfVersion } from '../../test/harness/report/machine.ts'
-import type { Context, SectionResult } from '../../test/harness/report/report.ts'
-import { spreadOf } from '../../test/harness/report/statistics.ts'
-import { checkNames } from '../../test/harness/usage.ts'
+import { PREVIOUS_RELEASE } from '../../test/support/released.ts'
+import { serfVersion } from '../../test/support/report/machine.ts'
+import type { Context, SectionResult } from '../../test/support/report/report.ts'
+import { spreadOf } from '../../test/support/report/statistics.ts'
+import { checkNames } from '../../test/support/usage.ts'
 import { type Group, idleHost } from '../members/idle-host.ts'
 
 /** A whole minute, since the address watch lists the interfaces once in that time. */

@@ -1,9 +1,9 @@
 /** Hundreds of live members on real sockets, while they join, fail, and heal a partition. */
 import { pushPullPeriod } from '../../src/gossip/table/protocol-rules.ts'
 import { LAN } from '../../src/options/defaults.ts'
-import type { Cell, Context, SectionResult, Table } from '../../test/harness/report/report.ts'
-import { formatCell, formatNumber, spreadOf } from '../../test/harness/report/statistics.ts'
-import { checkNames } from '../../test/harness/usage.ts'
+import type { Cell, Context, SectionResult, Table } from '../../test/support/report/report.ts'
+import { formatCell, formatNumber, spreadOf } from '../../test/support/report/statistics.ts'
+import { checkNames } from '../../test/support/usage.ts'
 import { completionCell, gossipEndCell } from '../large/cells.ts'
 import { hasFirewall } from '../large/firewall.ts'
 import type { Measurement } from '../large/large-cluster.ts'

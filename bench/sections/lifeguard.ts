@@ -1,9 +1,9 @@
 /** The two experiments of the Lifeguard paper in virtual time. */
 
 import type { ClusterOptions } from '../../src/options/options.ts'
-import type { Context, SectionResult } from '../../test/harness/report/report.ts'
-import { median, quantile } from '../../test/harness/report/statistics.ts'
-import { CONFIGURATIONS, interval, threshold } from '../../test/harness/simulated/lifeguard.ts'
+import type { Context, SectionResult } from '../../test/support/report/report.ts'
+import { median, quantile } from '../../test/support/report/statistics.ts'
+import { CONFIGURATIONS, interval, threshold } from '../../test/support/simulated/lifeguard.ts'
 
 const FULL = {
   members: 128,

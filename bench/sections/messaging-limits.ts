@@ -1,6 +1,6 @@
 import type { ClusterOptions } from 'folkmoot'
-import type { Context, SectionResult, Table } from '../../test/harness/report/report.ts'
-import { quantile, spreadOf } from '../../test/harness/report/statistics.ts'
+import type { Context, SectionResult, Table } from '../../test/support/report/report.ts'
+import { quantile, spreadOf } from '../../test/support/report/statistics.ts'
 import { fanOut } from '../messaging/fan-out.ts'
 import {
   FLOOD_MESSAGE_BYTES,

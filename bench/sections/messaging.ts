@@ -1,10 +1,10 @@
 /** `request()` and `publish()` beside NATS, Redis, HTTP, and bare TCP and TLS as the limits. */
 
-import { type BrokerName, brokerVersion, isBroker } from '../../test/harness/processes/brokers.ts'
-import { PREVIOUS_RELEASE } from '../../test/harness/released.ts'
-import type { Context, SectionResult, Table } from '../../test/harness/report/report.ts'
-import { ratios, spreadOf, valuesOf } from '../../test/harness/report/statistics.ts'
-import { checkNames } from '../../test/harness/usage.ts'
+import { type BrokerName, brokerVersion, isBroker } from '../../test/support/processes/brokers.ts'
+import { PREVIOUS_RELEASE } from '../../test/support/released.ts'
+import type { Context, SectionResult, Table } from '../../test/support/report/report.ts'
+import { ratios, spreadOf, valuesOf } from '../../test/support/report/statistics.ts'
+import { checkNames } from '../../test/support/usage.ts'
 import { CLIENTS, isRelease, type SystemName } from '../messaging/clients/all.ts'
 import { canDelay } from '../messaging/long-path.ts'
 import { measure, type Sample, type Samples, START_MS } from '../messaging/samples.ts'

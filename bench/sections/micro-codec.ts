@@ -18,7 +18,7 @@ import {
 } from '../../src/wire/messages/user-events.ts'
 import { Writer } from '../../src/wire/msgpack/writer.ts'
 import { decodeTags, encodeTags } from '../../src/wire/tags.ts'
-import { utf8 } from '../../test/harness/text.ts'
+import { utf8 } from '../../test/support/text.ts'
 
 const name = utf8('member-000001')
 const tags = { role: 'web', dc: 'east' }

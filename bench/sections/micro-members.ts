@@ -16,7 +16,7 @@ import type { SeenEvent } from '../../src/mail/event-records.ts'
 import { EVENT, STATUS, writeMemberRecord, writeUserEvent } from '../../src/mail/event-records.ts'
 import { ByteBuffer } from '../../src/util/byte-buffer.ts'
 import { encodeTags } from '../../src/wire/tags.ts'
-import { utf8 } from '../../test/harness/text.ts'
+import { utf8 } from '../../test/support/text.ts'
 
 const MEMBERS = 10_000
 const EVENTS = 1_000

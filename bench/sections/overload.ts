@@ -1,8 +1,8 @@
 /** A responder at up to ten times its capacity, beside 0.5.0, plain HTTP and NATS. */
-import { brokerVersion, isBroker } from '../../test/harness/processes/brokers.ts'
-import type { Context, Plot, SectionResult, Table } from '../../test/harness/report/report.ts'
-import { formatNumber, median, medianWithin } from '../../test/harness/report/statistics.ts'
-import { checkNames } from '../../test/harness/usage.ts'
+import { brokerVersion, isBroker } from '../../test/support/processes/brokers.ts'
+import type { Context, Plot, SectionResult, Table } from '../../test/support/report/report.ts'
+import { formatNumber, median, medianWithin } from '../../test/support/report/statistics.ts'
+import { checkNames } from '../../test/support/usage.ts'
 import { CLIENTS, HTTP_CONNECTIONS, type SystemName, TIMEOUT_MS } from '../overload/clients.ts'
 import { type Cost, measureCost } from '../overload/cost.ts'
 import { measureGoodput, PLANS, type Trial } from '../overload/goodput.ts'

@@ -1,8 +1,8 @@
 /** False positives in simulated clusters that lose a quarter of all datagrams. */
 
 import type { ClusterOptions } from '../../src/options/options.ts'
-import type { Context, SectionResult } from '../../test/harness/report/report.ts'
-import { isFailure, restingPool } from '../../test/harness/simulated/pool.ts'
+import type { Context, SectionResult } from '../../test/support/report/report.ts'
+import { isFailure, restingPool } from '../../test/support/simulated/pool.ts'
 
 const LOSS = 0.25
 const FULL = { members: 64, minutes: 100, clusters: 16 }

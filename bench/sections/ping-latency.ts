@@ -4,10 +4,10 @@
  * answered pings per second, and the processor time of each.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { cpuOf } from '../../test/harness/processes/process-cost.ts'
-import { serfVersion } from '../../test/harness/report/machine.ts'
-import type { Context, SectionResult } from '../../test/harness/report/report.ts'
-import { formatNumber, quantile, spreadOf } from '../../test/harness/report/statistics.ts'
+import { cpuOf } from '../../test/support/processes/process-cost.ts'
+import { serfVersion } from '../../test/support/report/machine.ts'
+import type { Context, SectionResult } from '../../test/support/report/report.ts'
+import { formatNumber, quantile, spreadOf } from '../../test/support/report/statistics.ts'
 import { Peer } from '../load/process.ts'
 import { FolkmootProcess } from '../members/folkmoot-process.ts'
 import type { MeasuredMember } from '../members/measured-member.ts'

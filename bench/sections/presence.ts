@@ -1,9 +1,9 @@
 /** `folkmoot/presence` beside Redis with a hash for each room, and the time that a newcomer takes to load. */
 
-import { brokerVersion } from '../../test/harness/processes/brokers.ts'
-import { hasOwnNetwork } from '../../test/harness/processes/own-network.ts'
-import type { Context, SectionResult, Table } from '../../test/harness/report/report.ts'
-import { spreadOf, valuesOf } from '../../test/harness/report/statistics.ts'
+import { brokerVersion } from '../../test/support/processes/brokers.ts'
+import { hasOwnNetwork } from '../../test/support/processes/own-network.ts'
+import type { Context, SectionResult, Table } from '../../test/support/report/report.ts'
+import { spreadOf, valuesOf } from '../../test/support/report/statistics.ts'
 import { PROCESSES, RATES, runTrial } from '../presence/trials.ts'
 
 const ENTRIES = 50_000

@@ -1,5 +1,5 @@
-import type { Context, Plot, SectionResult, Table } from '../../test/harness/report/report.ts'
-import { formatNumber } from '../../test/harness/report/statistics.ts'
+import type { Context, Plot, SectionResult, Table } from '../../test/support/report/report.ts'
+import { formatNumber } from '../../test/support/report/statistics.ts'
 import { type TableCosts, tableCosts } from '../members/large-table.ts'
 import {
   type Outcome,

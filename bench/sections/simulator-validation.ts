@@ -1,10 +1,10 @@
 /** The simulator compared with real processes, with and without packet loss. */
 import { fileURLToPath } from 'node:url'
 import type { ClusterOptions } from '../../src/options/options.ts'
-import { runInOwnNetwork } from '../../test/harness/processes/own-network.ts'
-import type { Context, SectionResult, Table } from '../../test/harness/report/report.ts'
-import { detection } from '../../test/harness/simulated/detection.ts'
-import { spread } from '../../test/harness/simulated/spread.ts'
+import { runInOwnNetwork } from '../../test/support/processes/own-network.ts'
+import type { Context, SectionResult, Table } from '../../test/support/report/report.ts'
+import { detection } from '../../test/support/simulated/detection.ts'
+import { spread } from '../../test/support/simulated/spread.ts'
 import type { LossyOrder, LossyTimes } from '../simulated/real-counterpart.ts'
 
 const PROGRAM = fileURLToPath(new URL('../simulated/real-counterpart.js', import.meta.url))

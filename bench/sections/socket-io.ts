@@ -3,11 +3,11 @@
  * size, so that other work on the machine affects both.
  */
 import { type ChildProcess, fork } from 'node:child_process'
-import { brokerVersion, startBroker } from '../../test/harness/processes/brokers.ts'
-import { Calls, kill, killAtExit } from '../../test/harness/processes/child-process.ts'
-import { cpuOf } from '../../test/harness/processes/process-cost.ts'
-import type { Context, SectionResult } from '../../test/harness/report/report.ts'
-import { median, spreadOf, valuesOf } from '../../test/harness/report/statistics.ts'
+import { brokerVersion, startBroker } from '../../test/support/processes/brokers.ts'
+import { Calls, kill, killAtExit } from '../../test/support/processes/child-process.ts'
+import { cpuOf } from '../../test/support/processes/process-cost.ts'
+import type { Context, SectionResult } from '../../test/support/report/report.ts'
+import { median, spreadOf, valuesOf } from '../../test/support/report/statistics.ts'
 import type { AdapterName, SocketIoBenchFunctions } from '../socket-io/program.ts'
 
 const SIZES = { '100 bytes': 100, '2 kB': 2_000, '200 kB': 200_000 }

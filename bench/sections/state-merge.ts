@@ -4,8 +4,8 @@
  * per member until the application lists all.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { cpuOf, memoryOf, resetPeak } from '../../test/harness/processes/process-cost.ts'
-import type { Context, Plot, SectionResult } from '../../test/harness/report/report.ts'
+import { cpuOf, memoryOf, resetPeak } from '../../test/support/processes/process-cost.ts'
+import type { Context, Plot, SectionResult } from '../../test/support/report/report.ts'
 import {
   formatNumber,
   pairOfSeries,
@@ -13,7 +13,7 @@ import {
   ratios,
   spreadOf,
   valuesOf,
-} from '../../test/harness/report/statistics.ts'
+} from '../../test/support/report/statistics.ts'
 import { Peer } from '../load/process.ts'
 import { FolkmootProcess } from '../members/folkmoot-process.ts'
 import type { MeasuredMember } from '../members/measured-member.ts'

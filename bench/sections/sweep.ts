@@ -1,7 +1,7 @@
 /** The same measurements at rising member counts: live while the machine carries them, and then simulated. */
-import type { Cell, Context, Plot, SectionResult } from '../../test/harness/report/report.ts'
-import { formatNumber, spreadOf } from '../../test/harness/report/statistics.ts'
-import { checkNames } from '../../test/harness/usage.ts'
+import type { Cell, Context, Plot, SectionResult } from '../../test/support/report/report.ts'
+import { formatNumber, spreadOf } from '../../test/support/report/statistics.ts'
+import { checkNames } from '../../test/support/usage.ts'
 import { completionCell } from '../large/cells.ts'
 import {
   chooseSystems,

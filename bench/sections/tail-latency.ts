@@ -1,8 +1,8 @@
 /** What coincides with the slowest 1% of the requests of a service. */
-import { cpuOf } from '../../test/harness/processes/process-cost.ts'
-import type { Cell, Context, SectionResult } from '../../test/harness/report/report.ts'
-import { quantile } from '../../test/harness/report/statistics.ts'
-import { checkNames } from '../../test/harness/usage.ts'
+import { cpuOf } from '../../test/support/processes/process-cost.ts'
+import type { Cell, Context, SectionResult } from '../../test/support/report/report.ts'
+import { quantile } from '../../test/support/report/statistics.ts'
+import { checkNames } from '../../test/support/usage.ts'
 import { CLIENTS, type SystemName } from '../messaging/clients/all.ts'
 import { START_MS } from '../messaging/samples.ts'
 import { LOOPBACK, System } from '../messaging/system.ts'

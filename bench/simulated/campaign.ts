@@ -7,9 +7,9 @@
  * all datagrams can be lost in a scenario.
  */
 
-import { formatNumber, quantile } from '../../test/harness/report/statistics.ts'
-import { showTable } from '../../test/harness/report/terminal.ts'
-import { campaign } from '../../test/harness/simulated/campaigns.ts'
+import { formatNumber, quantile } from '../../test/support/report/statistics.ts'
+import { showTable } from '../../test/support/report/terminal.ts'
+import { campaign } from '../../test/support/simulated/campaigns.ts'
 
 /** The share of the clusters that can have more than ten members. */
 const LARGE = 0.06

@@ -24,10 +24,10 @@
 import { writeFileSync } from 'node:fs'
 import type { Profile } from '../../src/options/defaults.ts'
 import type { ClusterOptions } from '../../src/options/options.ts'
-import type { Table } from '../../test/harness/report/report.ts'
-import { quantile } from '../../test/harness/report/statistics.ts'
-import { svg } from '../../test/harness/report/svg.ts'
-import { showTable } from '../../test/harness/report/terminal.ts'
+import type { Table } from '../../test/support/report/report.ts'
+import { quantile } from '../../test/support/report/statistics.ts'
+import { svg } from '../../test/support/report/svg.ts'
+import { showTable } from '../../test/support/report/terminal.ts'
 import {
   deathsKnown,
   eventsArrived,
@@ -35,12 +35,12 @@ import {
   queryAnswered,
   type Tries,
   tagsKnown,
-} from '../../test/harness/simulated/convergence.ts'
-import { detection } from '../../test/harness/simulated/detection.ts'
-import { interval } from '../../test/harness/simulated/lifeguard.ts'
-import type { Step } from '../../test/harness/simulated/pool.ts'
-import { spread } from '../../test/harness/simulated/spread.ts'
-import { type Usage, wholeNumber } from '../../test/harness/usage.ts'
+} from '../../test/support/simulated/convergence.ts'
+import { detection } from '../../test/support/simulated/detection.ts'
+import { interval } from '../../test/support/simulated/lifeguard.ts'
+import type { Step } from '../../test/support/simulated/pool.ts'
+import { spread } from '../../test/support/simulated/spread.ts'
+import { type Usage, wholeNumber } from '../../test/support/usage.ts'
 
 export interface PoolFlags {
   nodes: string

@@ -1,7 +1,7 @@
 /** Measures with real processes what the simulator predicts. It runs in its own network namespace. */
 import { execFileSync } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { median } from '../../test/harness/report/statistics.ts'
+import { median } from '../../test/support/report/statistics.ts'
 import { type MemberKind, ProcessCluster, starterOf } from '../members/process-cluster.ts'
 
 export interface LossyOrder {

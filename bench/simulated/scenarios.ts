@@ -4,10 +4,10 @@
  */
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
-import { heldBytes, ownCpuMs } from '../../test/harness/processes/process-cost.ts'
-import { median } from '../../test/harness/report/statistics.ts'
-import { Meter, type Pool, restingPool } from '../../test/harness/simulated/pool.ts'
-import type { SimulatedNode, Transition } from '../../test/harness/simulated/simulator.ts'
+import { heldBytes, ownCpuMs } from '../../test/support/processes/process-cost.ts'
+import { median } from '../../test/support/report/statistics.ts'
+import { Meter, type Pool, restingPool } from '../../test/support/simulated/pool.ts'
+import type { SimulatedNode, Transition } from '../../test/support/simulated/simulator.ts'
 
 export interface ScaleOrder {
   members: number

@@ -9,11 +9,11 @@ import { once } from 'node:events'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { type TestContext, test } from 'node:test'
-import { killAtExit } from '../harness/processes/child-process.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { temporaryFolder } from '../helpers/local.ts'
-import { VirtualNetwork, withoutNamespaces } from '../helpers/networks/virtual-network.ts'
-import { FOLKMOOT_CLI, type Program, withoutSerf } from '../helpers/processes/serf-agent.ts'
+import { eventually } from '../support/eventually.ts'
+import { temporaryFolder } from '../support/local.ts'
+import { VirtualNetwork, withoutNamespaces } from '../support/networks/virtual-network.ts'
+import { killAtExit } from '../support/processes/child-process.ts'
+import { FOLKMOOT_CLI, type Program, withoutSerf } from '../support/processes/serf-agent.ts'
 
 const AGENTS = [
   'serf agent -node=foo -bind=127.0.0.1:5000 -config-file=agent.json -event-handler=handler.sh',

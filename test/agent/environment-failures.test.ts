@@ -11,13 +11,13 @@ import { delimiter, join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { folkmoot } from '../cli/in-process.ts'
-import { isRunning, kill, killAtExit } from '../harness/processes/child-process.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { temporaryFolder } from '../helpers/local.ts'
-import { freePort, freshIp } from '../helpers/networks/addresses.ts'
-import { VirtualNetwork, withoutNamespaces } from '../helpers/networks/virtual-network.ts'
-import { FOLKMOOT_CLI, run, SerfAgent } from '../helpers/processes/serf-agent.ts'
-import { withoutProgram } from '../helpers/tools.ts'
+import { eventually } from '../support/eventually.ts'
+import { temporaryFolder } from '../support/local.ts'
+import { freePort, freshIp } from '../support/networks/addresses.ts'
+import { VirtualNetwork, withoutNamespaces } from '../support/networks/virtual-network.ts'
+import { isRunning, kill, killAtExit } from '../support/processes/child-process.ts'
+import { FOLKMOOT_CLI, run, SerfAgent } from '../support/processes/serf-agent.ts'
+import { withoutProgram } from '../support/tools.ts'
 
 const WAIT = { within: 40_000, every: 100 }
 const fresh = () => temporaryFolder('folkmoot-agent-')
@@ -296,7 +296,7 @@ describe('failures of the environment that need root', { concurrency: 2, skip: w
   })
 
   test('ends at a second signal as process 1 of a container', async (t) => {
-    const program = join(import.meta.dirname, '..', 'helpers', 'programs', 'endless-drain.js')
+    const program = join(import.meta.dirname, '..', 'support', 'programs', 'endless-drain.js')
     const endings = [
       { command: [program], ready: 'ready', status: 143 },
       { command: (await agentSetup()).args, ready: 'Log data will now stream', status: 1 },

@@ -12,9 +12,9 @@ import { parseFlags, tagsOf } from '../../src/agent/go/flags.ts'
 import { AgentLog } from '../../src/agent/log.ts'
 import { Console } from '../../src/agent/process/console.ts'
 import { syslog } from '../../src/agent/process/syslog.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { folderOf } from '../helpers/local.ts'
-import { withoutProgram } from '../helpers/tools.ts'
+import { eventually } from '../support/eventually.ts'
+import { folderOf } from '../support/local.ts'
+import { withoutProgram } from '../support/tools.ts'
 
 function config(args: string[], text?: string) {
   const files = {

@@ -15,9 +15,9 @@ import {
 } from '../../src/agent/event-filters.ts'
 import { EventHandlers, scriptEnvironment, stdinOf } from '../../src/agent/event-handlers.ts'
 import { runScript } from '../../src/agent/process/run-script.ts'
-import { textOf, utf8 } from '../harness/text.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { folderOf } from '../helpers/local.ts'
+import { eventually } from '../support/eventually.ts'
+import { folderOf } from '../support/local.ts'
+import { textOf, utf8 } from '../support/text.ts'
 
 const SELF = { name: 'n1', tags: { role: 'web', 'data-center': 'east' } }
 

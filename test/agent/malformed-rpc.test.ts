@@ -9,9 +9,9 @@ import { before, describe, test } from 'node:test'
 import { Packr } from 'msgpackr'
 import { RpcReader } from '../../src/agent/rpc/reader.ts'
 import { folkmootAt } from '../cli/in-process.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { type Program, SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
-import { suiteScope } from '../helpers/suite-scope.ts'
+import { eventually } from '../support/eventually.ts'
+import { type Program, SerfAgent, withoutSerf } from '../support/processes/serf-agent.ts'
+import { suiteScope } from '../support/suite-scope.ts'
 
 const packr = new Packr({ useRecords: false, variableMapSize: true })
 const pack = (...values: unknown[]) => Buffer.concat(values.map((value) => packr.pack(value)))

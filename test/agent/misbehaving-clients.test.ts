@@ -12,10 +12,10 @@ import { AUTH, EVENT, HANDSHAKE, REQUEST_HEADER, STREAM } from '../../src/agent/
 import { RpcWriter } from '../../src/agent/rpc/writer.ts'
 import { fillFrom, SeededRandom } from '../../src/util/random.ts'
 import { folkmootAt } from '../cli/in-process.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { folderOf } from '../helpers/local.ts'
-import { SerfAgent } from '../helpers/processes/serf-agent.ts'
-import { SEED } from '../helpers/scale.ts'
+import { eventually } from '../support/eventually.ts'
+import { folderOf } from '../support/local.ts'
+import { SerfAgent } from '../support/processes/serf-agent.ts'
+import { SEED } from '../support/scale.ts'
 
 async function open(agent: SerfAgent): Promise<Socket> {
   const [host, port] = agent.rpc.split(':')

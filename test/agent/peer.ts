@@ -1,7 +1,7 @@
 import type { ClusterOptions } from 'folkmoot'
-import { startMember } from '../helpers/members.ts'
-import { freshIp } from '../helpers/networks/addresses.ts'
-import type { Scope } from '../helpers/networks/virtual-network.ts'
+import { startMember } from '../support/members.ts'
+import { freshIp } from '../support/networks/addresses.ts'
+import type { Scope } from '../support/networks/virtual-network.ts'
 
 /**
  * A peer for the agent under test, on Serf's default port. It runs in the process of the test,

@@ -12,12 +12,12 @@ import type { ClusterOptions } from 'folkmoot'
 import { type ServeOptions, serveAgent } from 'folkmoot/agent'
 import { connect } from 'folkmoot/client'
 import { folkmoot } from '../cli/in-process.ts'
-import { textOf } from '../harness/text.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { addressOf, folderOf } from '../helpers/local.ts'
-import { startMember } from '../helpers/members.ts'
-import { freshIp } from '../helpers/networks/addresses.ts'
-import { type Program, Running, run, withoutSerf } from '../helpers/processes/serf-agent.ts'
+import { eventually } from '../support/eventually.ts'
+import { addressOf, folderOf } from '../support/local.ts'
+import { startMember } from '../support/members.ts'
+import { freshIp } from '../support/networks/addresses.ts'
+import { type Program, Running, run, withoutSerf } from '../support/processes/serf-agent.ts'
+import { textOf } from '../support/text.ts'
 
 const KEY = 'T9jncgl9mbLus+baTTa7q7nPSUrXwbDi2dhbtqir37s='
 
@@ -115,7 +115,7 @@ describe('the member of a program', { concurrency: 2 }, () => {
   test('ends as its program does when a client asks it to leave', async (t) => {
     const peer = await startMember(t, { nodeName: 'peer' })
     const socket = join(folderOf(t), 'service.sock')
-    const program = join(import.meta.dirname, '..', 'helpers', 'programs', 'served-member.js')
+    const program = join(import.meta.dirname, '..', 'support', 'programs', 'served-member.js')
     const service = new Running({ path: program }, [socket, addressOf(peer)])
     t.after(() => service.kill())
     await service.prints('ready')

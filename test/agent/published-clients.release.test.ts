@@ -6,9 +6,9 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { before, describe, test } from 'node:test'
-import { temporaryFolder } from '../helpers/local.ts'
-import { type Program, SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
 import { run as runProgram, withoutRegistry } from '../packaging/installations.ts'
+import { temporaryFolder } from '../support/local.ts'
+import { type Program, SerfAgent, withoutSerf } from '../support/processes/serf-agent.ts'
 
 /** Prints each answer on one line. Both clients use callbacks and the records of the protocol. */
 const COMMON = `

@@ -6,13 +6,13 @@ import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
-import { eventually } from '../helpers/eventually.ts'
-import { type Machine, VirtualNetwork, withoutNamespaces } from '../helpers/networks/virtual-network.ts'
-import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
-import { allAlive } from '../helpers/processes/test-member.ts'
+import { eventually } from '../support/eventually.ts'
+import { type Machine, VirtualNetwork, withoutNamespaces } from '../support/networks/virtual-network.ts'
+import { SerfAgent, withoutSerf } from '../support/processes/serf-agent.ts'
+import { allAlive } from '../support/processes/test-member.ts'
 
 const WAIT = { within: 60_000, every: 50 }
-const script = join(import.meta.dirname, '..', 'helpers', 'programs', 'address-lengths.js')
+const script = join(import.meta.dirname, '..', 'support', 'programs', 'address-lengths.js')
 
 function lengthsAt({ namespace }: Machine): unknown {
   const args = ['netns', 'exec', namespace, process.execPath, script]

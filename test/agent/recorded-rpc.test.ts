@@ -13,11 +13,11 @@ import { before, describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { RpcReader } from '../../src/agent/rpc/reader.ts'
 import { folkmootAt } from '../cli/in-process.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { folderOf } from '../helpers/local.ts'
-import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
-import { suiteScope } from '../helpers/suite-scope.ts'
-import { bytesOf, type Step, type Transcript, transcripts } from '../helpers/transcripts.ts'
+import { eventually } from '../support/eventually.ts'
+import { folderOf } from '../support/local.ts'
+import { SerfAgent, withoutSerf } from '../support/processes/serf-agent.ts'
+import { suiteScope } from '../support/suite-scope.ts'
+import { bytesOf, type Step, type Transcript, transcripts } from '../support/transcripts.ts'
 
 /** Fields whose texts must be equal. All others are compared by type. */
 const EXACT_FIELDS = new Set(['Error', 'Event', 'Type', 'Name'])

@@ -4,8 +4,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { folkmootAt } from '../cli/in-process.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
+import { eventually } from '../support/eventually.ts'
+import { SerfAgent, withoutSerf } from '../support/processes/serf-agent.ts'
 
 const KEY = Buffer.alloc(32, 1).toString('base64')
 

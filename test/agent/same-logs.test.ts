@@ -7,11 +7,11 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, writeFileSync } from
 import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
 import { folkmootAt } from '../cli/in-process.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { temporaryFolder } from '../helpers/local.ts'
-import { freshIp } from '../helpers/networks/addresses.ts'
-import { type Program, SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
-import { IS_RELEASE } from '../helpers/scale.ts'
+import { eventually } from '../support/eventually.ts'
+import { temporaryFolder } from '../support/local.ts'
+import { freshIp } from '../support/networks/addresses.ts'
+import { type Program, SerfAgent, withoutSerf } from '../support/processes/serf-agent.ts'
+import { IS_RELEASE } from '../support/scale.ts'
 
 const KEY = 'T9jncgl9mbLus+baTTa7q7nPSUrXwbDi2dhbtqir37s='
 const KINDS: readonly Program[] = ['folkmoot', 'serf']

@@ -6,11 +6,11 @@
 import assert from 'node:assert/strict'
 import { before, describe, type TestContext, test } from 'node:test'
 import { folkmoot, folkmootAt } from '../cli/in-process.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { type Program, type Ran, run, SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
-import { IS_RELEASE } from '../helpers/scale.ts'
-import { suiteScope } from '../helpers/suite-scope.ts'
-import { inAnyOrder } from '../helpers/transcripts.ts'
+import { eventually } from '../support/eventually.ts'
+import { type Program, type Ran, run, SerfAgent, withoutSerf } from '../support/processes/serf-agent.ts'
+import { IS_RELEASE } from '../support/scale.ts'
+import { suiteScope } from '../support/suite-scope.ts'
+import { inAnyOrder } from '../support/transcripts.ts'
 
 const WAIT = { within: 60_000, every: 250 }
 const KINDS: readonly Program[] = ['folkmoot', 'serf']

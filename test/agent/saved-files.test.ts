@@ -7,9 +7,9 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { folkmoot } from '../cli/in-process.ts'
-import { folderOf } from '../helpers/local.ts'
-import { freePort, freshIp } from '../helpers/networks/addresses.ts'
-import { Running, run } from '../helpers/processes/serf-agent.ts'
+import { folderOf } from '../support/local.ts'
+import { freePort, freshIp } from '../support/networks/addresses.ts'
+import { Running, run } from '../support/processes/serf-agent.ts'
 
 const [KEY, OTHER] = [1, 2].map((byte) => Buffer.alloc(32, byte).toString('base64'))
 

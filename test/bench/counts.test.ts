@@ -7,7 +7,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { count } from '../../bench/counts.ts'
-import { checkout } from '../helpers/checkout.ts'
+import { checkout } from '../support/checkout.ts'
 
 const FILE = join(checkout, 'bench', 'counts.json')
 

@@ -5,8 +5,8 @@ import { hasFirewall } from '../../bench/large/firewall.ts'
 import { hasSerfLibrary } from '../../bench/members/serf-library-process.ts'
 import * as large from '../../bench/sections/large.ts'
 import * as sweep from '../../bench/sections/sweep.ts'
-import { medianOf } from '../harness/report/statistics.ts'
-import { IS_CI } from '../helpers/scale.ts'
+import { medianOf } from '../support/report/statistics.ts'
+import { IS_CI } from '../support/scale.ts'
 
 // The bundle may be stale.
 process.env.FOLKMOOT_LIBRARY = import.meta.resolve('folkmoot')

@@ -6,9 +6,9 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
-import { killAtExit } from '../harness/processes/child-process.ts'
-import { readReport } from '../harness/report/files.ts'
-import { eventually } from '../helpers/eventually.ts'
+import { eventually } from '../support/eventually.ts'
+import { killAtExit } from '../support/processes/child-process.ts'
+import { readReport } from '../support/report/files.ts'
 
 const RUN = join(import.meta.dirname, '..', '..', 'bench', 'run.js')
 const WAIT = { within: 120_000 }

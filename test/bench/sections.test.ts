@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { SECTIONS, sectionOf } from '../../bench/sections.ts'
-import { checkout } from '../helpers/checkout.ts'
+import { checkout } from '../support/checkout.ts'
 
 const RELEASED_NAMES =
   `cost shared events stream joining growth pings http messaging messaging-limits overload

@@ -6,8 +6,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { hasFirewall } from '../../bench/large/firewall.ts'
 import { runTrial } from '../../bench/large/trial.ts'
-import { PREVIOUS_RELEASE, releasedFolder, withoutReleased } from '../helpers/released.ts'
-import { IS_CI, IS_RELEASE } from '../helpers/scale.ts'
+import { PREVIOUS_RELEASE, releasedFolder, withoutReleased } from '../support/released.ts'
+import { IS_CI, IS_RELEASE } from '../support/scale.ts'
 
 // The bundle may be stale.
 process.env.FOLKMOOT_LIBRARY = import.meta.resolve('folkmoot')

@@ -4,11 +4,11 @@ import { spawn, spawnSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { killAtExit } from '../harness/processes/child-process.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { temporaryFolder } from '../helpers/local.ts'
-import { run } from '../helpers/processes/serf-agent.ts'
-import { withoutProgram } from '../helpers/tools.ts'
+import { eventually } from '../support/eventually.ts'
+import { temporaryFolder } from '../support/local.ts'
+import { killAtExit } from '../support/processes/child-process.ts'
+import { run } from '../support/processes/serf-agent.ts'
+import { withoutProgram } from '../support/tools.ts'
 
 const folder = temporaryFolder('folkmoot-completions-')
 

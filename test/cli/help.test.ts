@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parseFlags } from '../../src/agent/go/flags.ts'
 import { allCommands } from '../../src/cli/commands/index.ts'
-import { run } from '../helpers/processes/serf-agent.ts'
+import { run } from '../support/processes/serf-agent.ts'
 
 test('prints help that was asked for to standard output', async () => {
   for (const args of [['--help'], ['help'], ['members', '--help'], ['help', 'members']]) {

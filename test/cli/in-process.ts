@@ -9,7 +9,7 @@ import { allCommands } from '../../src/cli/commands/index.ts'
 import { dialAgent } from '../../src/cli/connect.ts'
 import { listenUdp } from '../../src/cli/listen-udp.ts'
 import { runCli } from '../../src/cli/run.ts'
-import type { Ran } from '../helpers/processes/serf-agent.ts'
+import type { Ran } from '../support/processes/serf-agent.ts'
 
 export class InProcessCommand {
   stdout = ''

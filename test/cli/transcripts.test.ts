@@ -8,8 +8,8 @@ import { once } from 'node:events'
 import { createServer, type Socket } from 'node:net'
 import { type TestContext, test } from 'node:test'
 import { RpcReader } from '../../src/agent/rpc/reader.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { bytesOf, inAnyOrder, type Step, type Transcript, transcripts } from '../helpers/transcripts.ts'
+import { eventually } from '../support/eventually.ts'
+import { bytesOf, inAnyOrder, type Step, type Transcript, transcripts } from '../support/transcripts.ts'
 import { InProcessCommand } from './in-process.ts'
 
 const STOP = Buffer.from('stop').toString('hex')

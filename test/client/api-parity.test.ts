@@ -9,9 +9,9 @@ import { test } from 'node:test'
 import { Cluster } from 'folkmoot'
 import { serveAgent } from 'folkmoot/agent'
 import { type Client, connect } from 'folkmoot/client'
-import { checkout } from '../helpers/checkout.ts'
-import { startMember } from '../helpers/members.ts'
-import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
+import { checkout } from '../support/checkout.ts'
+import { startMember } from '../support/members.ts'
+import { SerfAgent, withoutSerf } from '../support/processes/serf-agent.ts'
 
 async function program(cluster: Cluster | Client): Promise<unknown[]> {
   const heard: string[] = []

@@ -11,8 +11,8 @@ import { addressToDial } from '../../src/agent/service/address.ts'
 import { errorOf } from '../../src/client/agent-session.ts'
 import { dial } from '../../src/client/dial.ts'
 import { Hold } from '../../src/client/hold.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
+import { eventually } from '../support/eventually.ts'
+import { SerfAgent, withoutSerf } from '../support/processes/serf-agent.ts'
 import { Relay, strangerWith } from './relay.ts'
 
 const UNAVAILABLE = { code: 'ERR_AGENT_UNAVAILABLE' }

@@ -5,9 +5,9 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
 import { type Client, type ClientOptions, connect } from 'folkmoot/client'
-import { eventually } from '../helpers/eventually.ts'
-import { folderOf } from '../helpers/local.ts'
-import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
+import { eventually } from '../support/eventually.ts'
+import { folderOf } from '../support/local.ts'
+import { SerfAgent, withoutSerf } from '../support/processes/serf-agent.ts'
 import { Relay } from './relay.ts'
 
 async function clientOf(t: TestContext, address: string, options?: ClientOptions): Promise<Client> {

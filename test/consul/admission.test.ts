@@ -6,9 +6,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Cluster } from 'folkmoot'
 import { consul, consulPool } from 'folkmoot/consul'
-import { addressOf } from '../helpers/local.ts'
-import { startMember } from '../helpers/members.ts'
-import { freshIp } from '../helpers/networks/addresses.ts'
+import { addressOf } from '../support/local.ts'
+import { startMember } from '../support/members.ts'
+import { freshIp } from '../support/networks/addresses.ts'
 
 test('lets in members without tags of Consul, but no node of another datacenter or with the id of another', async (t) => {
   const start = (options: Parameters<typeof Cluster.create>[0]) =>

@@ -8,12 +8,12 @@ import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
 import { InvalidOption } from 'folkmoot'
 import { type ConsulOptions, consul } from 'folkmoot/consul'
-import { eventually } from '../helpers/eventually.ts'
-import { folderOf } from '../helpers/local.ts'
-import { startMember } from '../helpers/members.ts'
-import { type Asked, keptLog, standIn } from '../helpers/servers/fake-store.ts'
-import { campaign } from '../helpers/servers/lost-server.ts'
 import { ConsulModel } from '../simulator/leaders/consul-model.ts'
+import { eventually } from '../support/eventually.ts'
+import { folderOf } from '../support/local.ts'
+import { startMember } from '../support/members.ts'
+import { type Asked, keptLog, standIn } from '../support/servers/fake-store.ts'
+import { campaign } from '../support/servers/lost-server.ts'
 
 async function nodeOf(t: TestContext, options: ConsulOptions) {
   const cluster = await startMember(t)

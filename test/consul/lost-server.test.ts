@@ -1,11 +1,11 @@
 /** Three real Consul servers, one of which stops responding. */
 import { test } from 'node:test'
 import { consul } from 'folkmoot/consul'
-import { startMember } from '../helpers/members.ts'
-import { ConsulAgent } from '../helpers/servers/consul-server.ts'
-import { keptLog } from '../helpers/servers/fake-store.ts'
-import { testLostServer } from '../helpers/servers/lost-server.ts'
-import { without } from '../helpers/servers/programs.ts'
+import { startMember } from '../support/members.ts'
+import { ConsulAgent } from '../support/servers/consul-server.ts'
+import { keptLog } from '../support/servers/fake-store.ts'
+import { testLostServer } from '../support/servers/lost-server.ts'
+import { without } from '../support/servers/programs.ts'
 
 test('after the loss of one of three Consul servers', { skip: without('consul') }, async (t) => {
   const servers = await ConsulAgent.startThree(t)

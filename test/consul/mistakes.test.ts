@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { consul, consulPool } from 'folkmoot/consul'
-import { eventually } from '../helpers/eventually.ts'
-import { startMember } from '../helpers/members.ts'
-import { warningWith } from '../helpers/process-warnings.ts'
-import { ConsulAgent } from '../helpers/servers/consul-server.ts'
-import { keptLog, standIn } from '../helpers/servers/fake-store.ts'
-import { without } from '../helpers/servers/programs.ts'
+import { eventually } from '../support/eventually.ts'
+import { startMember } from '../support/members.ts'
+import { warningWith } from '../support/process-warnings.ts'
+import { ConsulAgent } from '../support/servers/consul-server.ts'
+import { keptLog, standIn } from '../support/servers/fake-store.ts'
+import { without } from '../support/servers/programs.ts'
 
 const ignore = () => undefined
 

@@ -9,9 +9,9 @@ import { text } from 'node:stream/consumers'
 import { test } from 'node:test'
 import { consul } from 'folkmoot/consul'
 import { listAt, textAt } from '../../src/stores/lead/requests.ts'
-import { freshIp } from '../helpers/networks/addresses.ts'
-import { ConsulAgent } from '../helpers/servers/consul-server.ts'
-import { type Scope, without } from '../helpers/servers/programs.ts'
+import { freshIp } from '../support/networks/addresses.ts'
+import { ConsulAgent } from '../support/servers/consul-server.ts'
+import { type Scope, without } from '../support/servers/programs.ts'
 import { startNode } from './start-node.ts'
 
 /** Compares each operation with the catalog as it is before the transaction. Returns the proxy's URL. */

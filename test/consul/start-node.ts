@@ -1,8 +1,8 @@
 import type { ClusterOptions } from 'folkmoot'
 import { consulPool } from 'folkmoot/consul'
-import { startMember } from '../helpers/members.ts'
-import { freshIp } from '../helpers/networks/addresses.ts'
-import type { Scope } from '../helpers/servers/programs.ts'
+import { startMember } from '../support/members.ts'
+import { freshIp } from '../support/networks/addresses.ts'
+import type { Scope } from '../support/servers/programs.ts'
 
 /** A join fails while the server is suspected, or unconfirmed after two probe intervals. */
 const SLOW_PROBES = { probeInterval: 3_000, probeTimeout: 2_000 }

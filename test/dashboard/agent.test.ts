@@ -6,10 +6,10 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { eventually } from '../helpers/eventually.ts'
-import { folderOf } from '../helpers/local.ts'
-import { freePort, freshIp } from '../helpers/networks/addresses.ts'
-import { SerfAgent } from '../helpers/processes/serf-agent.ts'
+import { eventually } from '../support/eventually.ts'
+import { folderOf } from '../support/local.ts'
+import { freePort, freshIp } from '../support/networks/addresses.ts'
+import { SerfAgent } from '../support/processes/serf-agent.ts'
 
 /** What some proxies add. Others send what a local program sends, such as nginx since 1.29.7. */
 const FORWARDED = { 'x-forwarded-for': '10.0.0.9' }

@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process'
 import { after, type TestContext } from 'node:test'
 import { type Browser, type BrowserContextOptions, chromium, type Page } from 'playwright-core'
-import { IS_CI } from '../helpers/scale.ts'
+import { IS_CI } from '../support/scale.ts'
 
 const found = spawnSync('which', [process.env.CHROMIUM ?? 'chromium'], { encoding: 'utf8' })
 const executablePath = found.status === 0 ? found.stdout.trim() : ''

@@ -9,11 +9,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { folkmootAt } from '../cli/in-process.ts'
-import { kill, killAtExit } from '../harness/processes/child-process.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { freePort, freshIp } from '../helpers/networks/addresses.ts'
-import { SerfAgent } from '../helpers/processes/serf-agent.ts'
-import { withoutProgram } from '../helpers/tools.ts'
+import { eventually } from '../support/eventually.ts'
+import { freePort, freshIp } from '../support/networks/addresses.ts'
+import { kill, killAtExit } from '../support/processes/child-process.ts'
+import { SerfAgent } from '../support/processes/serf-agent.ts'
+import { withoutProgram } from '../support/tools.ts'
 
 interface Panel {
   title: string

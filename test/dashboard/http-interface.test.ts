@@ -7,8 +7,8 @@ import { type TestContext, test } from 'node:test'
 import { gzipSync } from 'node:zlib'
 import type { Cluster } from 'folkmoot'
 import { dashboard, type HttpHandler, health } from 'folkmoot/dashboard'
-import { eventually } from '../helpers/eventually.ts'
-import { startMember } from '../helpers/members.ts'
+import { eventually } from '../support/eventually.ts'
+import { startMember } from '../support/members.ts'
 
 async function member(t: TestContext, nodeName: string, seed?: Cluster): Promise<Cluster> {
   const cluster = await startMember(t, { nodeName })

@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { connect, createServer } from 'node:http2'
 import { test } from 'node:test'
 import { dashboard } from 'folkmoot/dashboard'
-import { startMember } from '../helpers/members.ts'
+import { startMember } from '../support/members.ts'
 
 test('takes a sign-in over HTTP/2, and still none from a page of another site', async (t) => {
   const cluster = await startMember(t)

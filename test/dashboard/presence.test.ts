@@ -6,9 +6,9 @@ import type { AddressInfo } from 'node:net'
 import { test } from 'node:test'
 import { dashboard } from 'folkmoot/dashboard'
 import { presence } from 'folkmoot/presence'
-import { eventually } from '../helpers/eventually.ts'
-import { addressOf } from '../helpers/local.ts'
-import { tolerantMember } from '../helpers/members.ts'
+import { eventually } from '../support/eventually.ts'
+import { addressOf } from '../support/local.ts'
+import { tolerantMember } from '../support/members.ts'
 import { open, withoutBrowser } from './browser.ts'
 
 test('shows each presence with its size and its unreachable members, without keys or values', async (t) => {

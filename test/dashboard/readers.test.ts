@@ -5,9 +5,9 @@ import { createServer, get, type IncomingMessage } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { test } from 'node:test'
 import { dashboard } from 'folkmoot/dashboard'
-import { eventually } from '../helpers/eventually.ts'
-import { startMember } from '../helpers/members.ts'
-import { IS_RELEASE } from '../helpers/scale.ts'
+import { eventually } from '../support/eventually.ts'
+import { startMember } from '../support/members.ts'
+import { IS_RELEASE } from '../support/scale.ts'
 
 const READERS = 1_000
 const EVENTS = IS_RELEASE ? 100 : 20

@@ -8,12 +8,12 @@ import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
 import type { Cluster } from 'folkmoot'
 import { type HealthOptions, health } from 'folkmoot/dashboard'
-import { eventually } from '../helpers/eventually.ts'
-import { addressOf, folderOf } from '../helpers/local.ts'
-import { freePort, freshIp } from '../helpers/networks/addresses.ts'
-import { SerfAgent } from '../helpers/processes/serf-agent.ts'
-import { shareFolder } from '../helpers/processes/sharing-process.ts'
 import { startLocal } from '../share/local-members.ts'
+import { eventually } from '../support/eventually.ts'
+import { addressOf, folderOf } from '../support/local.ts'
+import { freePort, freshIp } from '../support/networks/addresses.ts'
+import { SerfAgent } from '../support/processes/serf-agent.ts'
+import { shareFolder } from '../support/processes/sharing-process.ts'
 
 const logger = { debug() {}, info() {}, warn() {}, error() {} }
 const keyed = (fill: number) => ({ encryptionKeys: [new Uint8Array(32).fill(fill)], logger })

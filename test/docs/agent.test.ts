@@ -5,11 +5,11 @@ import { once } from 'node:events'
 import { chmodSync, existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { test } from 'node:test'
-import { killAtExit } from '../harness/processes/child-process.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { temporaryFolder } from '../helpers/local.ts'
-import { freshIp } from '../helpers/networks/addresses.ts'
 import { consumer, withoutRegistry } from '../packaging/installations.ts'
+import { eventually } from '../support/eventually.ts'
+import { temporaryFolder } from '../support/local.ts'
+import { freshIp } from '../support/networks/addresses.ts'
+import { killAtExit } from '../support/processes/child-process.ts'
 
 const root = join(import.meta.dirname, '..', '..', '..')
 const page = readFileSync(join(root, 'docs', 'reference', 'agent.md'), 'utf8')

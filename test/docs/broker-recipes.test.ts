@@ -7,9 +7,9 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import type { Cluster } from 'folkmoot'
-import { eventually } from '../helpers/eventually.ts'
-import { addressOf, programFolder } from '../helpers/local.ts'
-import { tolerantMember } from '../helpers/members.ts'
+import { eventually } from '../support/eventually.ts'
+import { addressOf, programFolder } from '../support/local.ts'
+import { tolerantMember } from '../support/members.ts'
 import { Program, writeRecipes } from './programs.ts'
 
 const folder = programFolder()

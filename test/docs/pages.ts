@@ -1,7 +1,7 @@
 /** The pages of the documentation, and their code blocks. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { checkout } from '../helpers/checkout.ts'
+import { checkout } from '../support/checkout.ts'
 
 export const root = checkout
 

@@ -6,11 +6,11 @@ import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { etcd } from 'folkmoot/etcd'
-import { eventually } from '../helpers/eventually.ts'
-import { startMember } from '../helpers/members.ts'
-import { EtcdServer } from '../helpers/servers/etcd-server.ts'
-import { keptLog, standIn } from '../helpers/servers/fake-store.ts'
-import { without } from '../helpers/servers/programs.ts'
+import { eventually } from '../support/eventually.ts'
+import { startMember } from '../support/members.ts'
+import { EtcdServer } from '../support/servers/etcd-server.ts'
+import { keptLog, standIn } from '../support/servers/fake-store.ts'
+import { without } from '../support/servers/programs.ts'
 
 const PAGE = { status: 200, body: '<html>We will be back soon</html>', index: 0 }
 

@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { etcd, StoreRefused } from 'folkmoot/etcd'
-import { eventually } from '../helpers/eventually.ts'
-import { startMember } from '../helpers/members.ts'
-import { EtcdServer } from '../helpers/servers/etcd-server.ts'
-import { without } from '../helpers/servers/programs.ts'
-import { StoreMember } from '../helpers/servers/store-member.ts'
+import { eventually } from '../support/eventually.ts'
+import { startMember } from '../support/members.ts'
+import { EtcdServer } from '../support/servers/etcd-server.ts'
+import { without } from '../support/servers/programs.ts'
+import { StoreMember } from '../support/servers/store-member.ts'
 
 describe('discovery through etcd', { concurrency: 2, skip: without('etcd') }, () => {
   test('five processes that start at the same time become one cluster', async (t) => {

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { etcd } from 'folkmoot/etcd'
-import { startMember } from '../helpers/members.ts'
-import { EtcdServer } from '../helpers/servers/etcd-server.ts'
-import { isReleasedByDrain, testMemberEndings } from '../helpers/servers/member-endings.ts'
-import { without } from '../helpers/servers/programs.ts'
+import { startMember } from '../support/members.ts'
+import { EtcdServer } from '../support/servers/etcd-server.ts'
+import { isReleasedByDrain, testMemberEndings } from '../support/servers/member-endings.ts'
+import { without } from '../support/servers/programs.ts'
 
 describe('lead() on etcd with a member', { skip: without('etcd') }, () => {
   testMemberEndings(async (t) => etcd({ url: (await EtcdServer.start(t)).url }))

@@ -4,12 +4,12 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { eventually } from '../helpers/eventually.ts'
-import { IS_RELEASE } from '../helpers/scale.ts'
-import { EtcdServer } from '../helpers/servers/etcd-server.ts'
-import { without } from '../helpers/servers/programs.ts'
-import { StoreMember } from '../helpers/servers/store-member.ts'
-import { LEAD_KEY } from '../helpers/servers/store-program.ts'
+import { eventually } from '../support/eventually.ts'
+import { IS_RELEASE } from '../support/scale.ts'
+import { EtcdServer } from '../support/servers/etcd-server.ts'
+import { without } from '../support/servers/programs.ts'
+import { StoreMember } from '../support/servers/store-member.ts'
+import { LEAD_KEY } from '../support/servers/store-program.ts'
 
 /** A release uses the default, for which the guide gives the times. */
 const TTL_MS = IS_RELEASE ? 10_000 : 4_000

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { etcd } from 'folkmoot/etcd'
-import { EtcdServer } from '../helpers/servers/etcd-server.ts'
-import { keptLog } from '../helpers/servers/fake-store.ts'
-import { testLostServer } from '../helpers/servers/lost-server.ts'
-import { without } from '../helpers/servers/programs.ts'
+import { EtcdServer } from '../support/servers/etcd-server.ts'
+import { keptLog } from '../support/servers/fake-store.ts'
+import { testLostServer } from '../support/servers/lost-server.ts'
+import { without } from '../support/servers/programs.ts'
 
 test('after the loss of one of three etcd members', { skip: without('etcd') }, async (t) => {
   const members = await EtcdServer.startThree(t)

@@ -5,16 +5,16 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Calls, kill } from '../harness/processes/child-process.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { folderOf } from '../helpers/local.ts'
+import { eventually } from '../support/eventually.ts'
+import { folderOf } from '../support/local.ts'
 import {
   inNamespace,
   type NetworkNamespace,
   VirtualNetwork,
   withoutNamespaces,
-} from '../helpers/networks/virtual-network.ts'
-import type { HttpClientFunctions } from '../helpers/programs/http-client.ts'
+} from '../support/networks/virtual-network.ts'
+import { Calls, kill } from '../support/processes/child-process.ts'
+import type { HttpClientFunctions } from '../support/programs/http-client.ts'
 import { http, type Instance, rollingRestart, skip, startInstances } from './instances.ts'
 
 const KEYS = Array.from({ length: 9 }, (_, i) => `key-${i}`)
@@ -66,7 +66,7 @@ test('drops an entry whose writer crashed before its event, and restarted at onc
 
 async function httpIn(t: TestContext, { namespace }: NetworkNamespace): Promise<typeof http> {
   const [execPath, ...execArgv] = [...inNamespace(namespace), process.execPath]
-  const program = join(import.meta.dirname, '../helpers/programs/http-client.js')
+  const program = join(import.meta.dirname, '../support/programs/http-client.js')
   const child = fork(program, { execPath, execArgv, serialization: 'advanced' })
   t.after(() => kill(child))
   const calls = new Calls<HttpClientFunctions>(child, 'the HTTP client')

@@ -5,9 +5,9 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { io, type Socket } from 'socket.io-client'
-import type { Scope } from '../harness/processes/namespaces.ts'
-import { checkout } from '../helpers/checkout.ts'
-import { eventually } from '../helpers/eventually.ts'
+import { checkout } from '../support/checkout.ts'
+import { eventually } from '../support/eventually.ts'
+import type { Scope } from '../support/processes/namespaces.ts'
 import { type Instance, repeatDuring, startInstances } from './instances.ts'
 
 interface Examples {

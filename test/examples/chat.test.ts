@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Page } from 'playwright-core'
 import { open, withoutBrowser } from '../dashboard/browser.ts'
-import { eventually } from '../helpers/eventually.ts'
+import { eventually } from '../support/eventually.ts'
 import { ChatClient, ChatRoom } from './chat-room.ts'
 import { skip } from './instances.ts'
 

@@ -4,12 +4,12 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync, mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { freeze, kill, killAtExit } from '../harness/processes/child-process.ts'
-import { inNamespace, type NetworkNamespace, type Scope } from '../harness/processes/namespaces.ts'
-import { checkout } from '../helpers/checkout.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { freshIp } from '../helpers/networks/addresses.ts'
-import { IS_CI } from '../helpers/scale.ts'
+import { checkout } from '../support/checkout.ts'
+import { eventually } from '../support/eventually.ts'
+import { freshIp } from '../support/networks/addresses.ts'
+import { freeze, kill, killAtExit } from '../support/processes/child-process.ts'
+import { inNamespace, type NetworkNamespace, type Scope } from '../support/processes/namespaces.ts'
+import { IS_CI } from '../support/scale.ts'
 
 const HTTP_PORT = 3_001
 const CLUSTER_PORT = 7_951

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { eventually } from '../helpers/eventually.ts'
+import { eventually } from '../support/eventually.ts'
 import { rollingRestart, skip, startInstances } from './instances.ts'
 
 test('does not repeat a period that is longer than a rolling restart', { skip }, async (t) => {

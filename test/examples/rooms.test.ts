@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { eventually } from '../helpers/eventually.ts'
+import { eventually } from '../support/eventually.ts'
 import { http, type Instance, rollingRestart, skip, startInstances } from './instances.ts'
 
 const ROOMS = Array.from({ length: 30 }, (_, i) => `room-${i}`)

@@ -6,9 +6,9 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { test } from 'node:test'
 import { root } from '../docs/pages.ts'
-import { killGroup } from '../harness/processes/child-process.ts'
-import { programFolder } from '../helpers/local.ts'
-import { freshIp } from '../helpers/networks/addresses.ts'
+import { programFolder } from '../support/local.ts'
+import { freshIp } from '../support/networks/addresses.ts'
+import { killGroup } from '../support/processes/child-process.ts'
 import { http, skip } from './instances.ts'
 
 test('prints the address of the chat only when a visit succeeds', { skip }, async (t) => {

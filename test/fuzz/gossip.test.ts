@@ -4,7 +4,7 @@
  * seeds, and up to ten times the messages for each.
  */
 import { test } from 'node:test'
-import { SEED, scaled } from '../helpers/scale.ts'
+import { SEED, scaled } from '../support/scale.ts'
 import { LoneNode } from './lone-node.ts'
 
 const SEEDS = scaled(12)

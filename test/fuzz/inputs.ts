@@ -19,8 +19,8 @@ import { Writer } from '../../src/wire/msgpack/writer.ts'
 import { decodePacket, decodeStream } from '../../src/wire/objects/decode.ts'
 import { encodeTree } from '../../src/wire/objects/encode.ts'
 import type { Tree } from '../../src/wire/objects/types.ts'
-import { utf8 } from '../harness/text.ts'
-import { fromHex, inputVectors, memberlistVectors, serfVectors } from '../helpers/vectors.ts'
+import { utf8 } from '../support/text.ts'
+import { fromHex, inputVectors, memberlistVectors, serfVectors } from '../support/vectors.ts'
 
 /**
  * The keys of the recordings, with which their encrypted messages are decrypted, changed

@@ -10,8 +10,8 @@ import { EVENT, EventReader, STATUS } from '../../src/mail/event-records.ts'
 import { readPeerUpdates } from '../../src/mail/message-batches.ts'
 import { SeededRandom } from '../../src/util/random.ts'
 import { type Body, encodeTree, type SerfTree, type Tree } from '../../src/wire/index.ts'
-import { LoneDetector } from '../helpers/actors/detector-alone.ts'
-import { LoneGossip } from '../helpers/actors/gossip-alone.ts'
+import { LoneDetector } from '../support/actors/detector-alone.ts'
+import { LoneGossip } from '../support/actors/gossip-alone.ts'
 import { Inputs } from './inputs.ts'
 
 const NAMES = ['self', 'a', 'b', 'c', 'd', 'e', '__proto__', 'x\ny']

@@ -10,8 +10,8 @@ import { runInNewContext } from 'node:vm'
 import { SeededRandom } from '../../src/util/random.ts'
 import { Claim, readAlive } from '../../src/wire/messages/claim.ts'
 import { readUserEvent, UserEventCursor } from '../../src/wire/messages/user-events.ts'
-import { heldBytes } from '../harness/processes/process-cost.ts'
-import { SEED, scaled } from '../helpers/scale.ts'
+import { heldBytes } from '../support/processes/process-cost.ts'
+import { SEED, scaled } from '../support/scale.ts'
 import { CodecFuzz } from './codec.ts'
 
 const WARM_UP_ROUNDS = 1_000

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict'
 import { describe, type TestContext, test } from 'node:test'
 import type { Cluster } from 'folkmoot'
-import { eventually } from '../helpers/eventually.ts'
-import { addressOf } from '../helpers/local.ts'
-import { tolerantMember } from '../helpers/members.ts'
-import { MemberProxy } from '../helpers/networks/member-proxy.ts'
+import { eventually } from '../support/eventually.ts'
+import { addressOf } from '../support/local.ts'
+import { tolerantMember } from '../support/members.ts'
+import { MemberProxy } from '../support/networks/member-proxy.ts'
 
 /** Half of the time after which `ready` stops waiting. */
 const PROMPT_MS = 500

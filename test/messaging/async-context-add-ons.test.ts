@@ -9,9 +9,9 @@ import { connect } from 'folkmoot/client'
 import { createAdapter } from 'folkmoot/socket.io'
 import { Server } from 'socket.io'
 import { z } from 'zod'
-import { eventually } from '../helpers/eventually.ts'
-import { addressOf } from '../helpers/local.ts'
-import { tolerantMember } from '../helpers/members.ts'
+import { eventually } from '../support/eventually.ts'
+import { addressOf } from '../support/local.ts'
+import { tolerantMember } from '../support/members.ts'
 import { localPair, PATIENT } from './members.ts'
 
 const TENANTS = ['red', 'green', 'blue']

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { type TestContext, test } from 'node:test'
-import { eventually } from '../helpers/eventually.ts'
+import { eventually } from '../support/eventually.ts'
 import { localPair, PATIENT } from './members.ts'
 
 const TENANTS = Array.from({ length: 30 }, (_, index) => `tenant ${index}`)

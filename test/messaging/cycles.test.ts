@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import type { Cluster, ClusterOptions } from 'folkmoot'
-import { eventually } from '../helpers/eventually.ts'
-import { addressOf } from '../helpers/local.ts'
-import { tolerantMember } from '../helpers/members.ts'
+import { eventually } from '../support/eventually.ts'
+import { addressOf } from '../support/local.ts'
+import { tolerantMember } from '../support/members.ts'
 
 const PATIENT = { within: 120_000 }
 const PAYLOAD_BYTES = 16_384

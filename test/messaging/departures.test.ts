@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { MessagingProcess } from '../harness/processes/messaging-process.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { addressOf, LOAD_TOLERANT } from '../helpers/local.ts'
-import { tolerantMember } from '../helpers/members.ts'
-import { MemberProxy } from '../helpers/networks/member-proxy.ts'
+import { eventually } from '../support/eventually.ts'
+import { addressOf, LOAD_TOLERANT } from '../support/local.ts'
+import { tolerantMember } from '../support/members.ts'
+import { MemberProxy } from '../support/networks/member-proxy.ts'
+import { MessagingProcess } from '../support/processes/messaging-process.ts'
 import { localPair, PATIENT } from './members.ts'
 
 test('a drain is not done while a live subscriber has not confirmed its messages', async (t) => {

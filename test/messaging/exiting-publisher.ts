@@ -1,8 +1,8 @@
 /** Joins a seed, publishes a numbered message in each turn, and exits one turn after the last. */
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { Cluster } from 'folkmoot'
-import { eventually } from '../helpers/eventually.ts'
-import { LOAD_TOLERANT } from '../helpers/local.ts'
+import { eventually } from '../support/eventually.ts'
+import { LOAD_TOLERANT } from '../support/local.ts'
 
 const [seed, subscribers, messages] = process.argv.slice(2)
 const cluster = await Cluster.create({

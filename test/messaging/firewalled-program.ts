@@ -2,7 +2,7 @@
 import { subscribe } from 'node:diagnostics_channel'
 import type { Socket } from 'node:net'
 import { Cluster } from 'folkmoot'
-import { addressOf, LOAD_TOLERANT } from '../helpers/local.ts'
+import { addressOf, LOAD_TOLERANT } from '../support/local.ts'
 
 const log: string[] = []
 const logger = {

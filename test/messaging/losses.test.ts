@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { FLOODED } from '../harness/processes/messaging-process.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { tolerantMember } from '../helpers/members.ts'
+import { eventually } from '../support/eventually.ts'
+import { tolerantMember } from '../support/members.ts'
+import { FLOODED } from '../support/processes/messaging-process.ts'
 import { PATIENT, remoteMember } from './members.ts'
 
 const [OLD_KEY, NEW_KEY] = [1, 2].map((byte) => Buffer.alloc(32, byte).toString('base64'))

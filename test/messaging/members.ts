@@ -1,9 +1,9 @@
 /** Members for the messaging tests. They are stopped after the test. */
 import type { TestContext } from 'node:test'
 import type { Cluster, ClusterOptions } from 'folkmoot'
-import { MessagingProcess } from '../harness/processes/messaging-process.ts'
-import { addressOf, LOAD_TOLERANT } from '../helpers/local.ts'
-import { tolerantMember } from '../helpers/members.ts'
+import { addressOf, LOAD_TOLERANT } from '../support/local.ts'
+import { tolerantMember } from '../support/members.ts'
+import { MessagingProcess } from '../support/processes/messaging-process.ts'
 
 /** Request options for a test that is not about timeouts. */
 export const PATIENT = { timeout: 120_000 }

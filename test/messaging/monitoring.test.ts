@@ -7,7 +7,7 @@ import { dashboard } from 'folkmoot/dashboard'
 import { type SimulatedProcess, simulate } from 'folkmoot/simulator'
 import { diagnose } from '../../src/agent/commands/doctor.ts'
 import type { LinkRecord } from '../../src/dashboard/records.ts'
-import { eventually } from '../helpers/eventually.ts'
+import { eventually } from '../support/eventually.ts'
 import { localPair, PATIENT } from './members.ts'
 
 test('lists the links of the serving process, and those to one member', async (t) => {

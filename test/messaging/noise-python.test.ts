@@ -5,7 +5,7 @@ import { randomBytes } from 'node:crypto'
 import { createInterface } from 'node:readline'
 import { type TestContext, test } from 'node:test'
 import { Handshake } from '../../src/links/connection/noise.ts'
-import { kill } from '../harness/processes/child-process.ts'
+import { kill } from '../support/processes/child-process.ts'
 
 /** Does the handshake, and then sends back the reversed plaintext of each record. Lines are in hex. */
 const PROGRAM = `

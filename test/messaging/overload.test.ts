@@ -4,9 +4,9 @@ import { test } from 'node:test'
 import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises'
 import { Cluster, type MessageHandler, typed } from 'folkmoot'
 import { z } from 'zod'
-import { eventually } from '../helpers/eventually.ts'
-import { addressOf, folderOf } from '../helpers/local.ts'
-import { tolerantMember } from '../helpers/members.ts'
+import { eventually } from '../support/eventually.ts'
+import { addressOf, folderOf } from '../support/local.ts'
+import { tolerantMember } from '../support/members.ts'
 import { localPair, PATIENT } from './members.ts'
 
 const MiB = 2 ** 20

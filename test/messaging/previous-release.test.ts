@@ -1,11 +1,11 @@
 /** Links between this version and earlier ones. 0.4.0 sends no `hello`, and always lists its topics. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { FLOODED, MessagingProcess } from '../harness/processes/messaging-process.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { addressOf, LOAD_TOLERANT } from '../helpers/local.ts'
-import { tolerantMember } from '../helpers/members.ts'
-import { LINKED_RELEASES, releasedLibrary, withoutReleased } from '../helpers/released.ts'
+import { eventually } from '../support/eventually.ts'
+import { addressOf, LOAD_TOLERANT } from '../support/local.ts'
+import { tolerantMember } from '../support/members.ts'
+import { FLOODED, MessagingProcess } from '../support/processes/messaging-process.ts'
+import { LINKED_RELEASES, releasedLibrary, withoutReleased } from '../support/released.ts'
 import { ENCRYPTIONS, PATIENT } from './members.ts'
 
 const MESSAGES = 5_000

@@ -2,9 +2,9 @@
 import { openSync, writeSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Cluster, ClusterOptions } from 'folkmoot'
-import { serveCalls } from '../harness/processes/child-process.ts'
 import { type Application, applicationOn, TOPICS } from '../simulator/links/application.ts'
 import type { Entry, Fact } from '../simulator/links/history.ts'
+import { serveCalls } from '../support/processes/child-process.ts'
 
 const [specifier, historyFile] = process.argv.slice(2)
 const library: { Cluster: typeof Cluster } = await import(specifier)

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { type Cluster, RequestFailed } from 'folkmoot'
-import { MessagingProcess } from '../harness/processes/messaging-process.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { addressOf, folderOf, LOAD_TOLERANT } from '../helpers/local.ts'
-import { tolerantMember } from '../helpers/members.ts'
+import { eventually } from '../support/eventually.ts'
+import { addressOf, folderOf, LOAD_TOLERANT } from '../support/local.ts'
+import { tolerantMember } from '../support/members.ts'
+import { MessagingProcess } from '../support/processes/messaging-process.ts'
 import { PATIENT } from './members.ts'
 
 /** Longer than the time in which a take-over waits for a process, and a caller for a new link. */

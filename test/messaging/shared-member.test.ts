@@ -1,7 +1,7 @@
 /** The guarantees of links for a member that real processes share. */
 import { test } from 'node:test'
-import { eventually } from '../helpers/eventually.ts'
-import { folderOf, LOAD_TOLERANT } from '../helpers/local.ts'
+import { eventually } from '../support/eventually.ts'
+import { folderOf, LOAD_TOLERANT } from '../support/local.ts'
 import { ENCRYPTIONS } from './members.ts'
 import { Recording } from './recording.ts'
 

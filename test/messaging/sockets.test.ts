@@ -13,10 +13,10 @@ import { writeStream } from '../../src/wire/framing/stream-writer.ts'
 import { writeOffer } from '../../src/wire/messages/link-opener.ts'
 import { writePing } from '../../src/wire/messages/pings.ts'
 import { MAX_INBOUND_CONNECTIONS } from '../../workers/network/tcp-server.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { plant, throwAtCommand } from '../helpers/faults/faults.ts'
-import { addressOf, folderOf } from '../helpers/local.ts'
 import { freeAddress, startLocal } from '../share/local-members.ts'
+import { eventually } from '../support/eventually.ts'
+import { plant, throwAtCommand } from '../support/faults/faults.ts'
+import { addressOf, folderOf } from '../support/local.ts'
 
 const KEYS = [Buffer.alloc(32, 1).toString('base64')]
 const PATIENT = { timeout: 120_000 }

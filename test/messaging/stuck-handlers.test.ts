@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import type { Message } from 'folkmoot'
-import { eventually } from '../helpers/eventually.ts'
+import { eventually } from '../support/eventually.ts'
 import { localPair, PATIENT } from './members.ts'
 
 const never = (): Promise<never> => new Promise(() => undefined)

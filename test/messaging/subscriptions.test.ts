@@ -4,7 +4,7 @@ import { getEventListeners } from 'node:events'
 import { test } from 'node:test'
 import { type Cluster, typed } from 'folkmoot'
 import { registerTracing } from 'folkmoot/opentelemetry'
-import { tolerantMember } from '../helpers/members.ts'
+import { tolerantMember } from '../support/members.ts'
 import { localPair, PATIENT } from './members.ts'
 
 const isServed = (cluster: Cluster, topic: string): Promise<boolean> =>

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { RequestFailed } from 'folkmoot'
-import { FLOODED, MessagingProcess } from '../harness/processes/messaging-process.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { addressOf, folderOf, LOAD_TOLERANT } from '../helpers/local.ts'
-import { tolerantMember } from '../helpers/members.ts'
+import { eventually } from '../support/eventually.ts'
+import { addressOf, folderOf, LOAD_TOLERANT } from '../support/local.ts'
+import { tolerantMember } from '../support/members.ts'
+import { FLOODED, MessagingProcess } from '../support/processes/messaging-process.ts'
 import { PATIENT } from './members.ts'
 
 /** A member in this process, and a share whose processes each have their name as a topic. */

@@ -16,10 +16,10 @@ import { registerMetrics, registerTracing, type TracingOptions } from 'folkmoot/
 import { simulate } from 'folkmoot/simulator'
 import { z } from 'zod'
 import { deferred } from '../../src/util/deferred.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { addressOf, folderOf, LOAD_TOLERANT } from '../helpers/local.ts'
-import { tolerantMember } from '../helpers/members.ts'
-import { releasedLibrary, withoutReleased } from '../helpers/released.ts'
+import { eventually } from '../support/eventually.ts'
+import { addressOf, folderOf, LOAD_TOLERANT } from '../support/local.ts'
+import { tolerantMember } from '../support/members.ts'
+import { releasedLibrary, withoutReleased } from '../support/released.ts'
 import { localPair, PATIENT } from './members.ts'
 
 const exporter = new InMemorySpanExporter()

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { type Cluster, type Invalid, InvalidArgument, InvalidPayload, RequestFailed, typed } from 'folkmoot'
 import { msgpack } from 'folkmoot/msgpack'
 import { z } from 'zod'
-import { eventually } from '../helpers/eventually.ts'
+import { eventually } from '../support/eventually.ts'
 import { localPair, PATIENT } from './members.ts'
 
 const SCHEMAS = {

@@ -1,7 +1,7 @@
 /** Switches on one mutant at a time, and finds those with which no test fails. */
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { checkout } from '../helpers/checkout.ts'
+import { checkout } from '../support/checkout.ts'
 import { instrument, type Mutant, mutantsOf } from './mutants.ts'
 import { readSource, replacement } from './replacement.ts'
 import { TestThread, TIMEOUT } from './test-thread.ts'

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import ts from 'typescript'
-import { checkout, modulePath } from '../helpers/checkout.ts'
+import { checkout, modulePath } from '../support/checkout.ts'
 import type { Replacement } from './hooks.ts'
 
 /** A bug as edits of a source file. Each `right` text occurs exactly once. */

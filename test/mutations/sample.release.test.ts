@@ -1,7 +1,7 @@
 /** The tests of links, presence and the facade catch most of a random sample of mutants. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { SEED } from '../helpers/scale.ts'
+import { SEED } from '../support/scale.ts'
 import { runMutants } from './mutate.ts'
 import { allMutants, report, SAMPLE_SIZE, sample } from './sample.ts'
 import { SAMPLED } from './targets/messaging.ts'

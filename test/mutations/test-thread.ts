@@ -1,7 +1,7 @@
 /** Runs single unit tests in a thread in which some modules are replaced. */
 import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
-import { modulePath } from '../helpers/checkout.ts'
+import { modulePath } from '../support/checkout.ts'
 import type { HookData } from './hooks.ts'
 import { SWITCH } from './mutants.ts'
 

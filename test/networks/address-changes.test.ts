@@ -4,11 +4,11 @@
  */
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import { eventually } from '../helpers/eventually.ts'
-import { NetworkNamespace, pair, withoutNamespaces } from '../helpers/networks/virtual-network.ts'
-import { MemberProcess } from '../helpers/processes/member-process.ts'
-import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
-import { listsExactly } from '../helpers/processes/test-member.ts'
+import { eventually } from '../support/eventually.ts'
+import { NetworkNamespace, pair, withoutNamespaces } from '../support/networks/virtual-network.ts'
+import { MemberProcess } from '../support/processes/member-process.ts'
+import { SerfAgent, withoutSerf } from '../support/processes/serf-agent.ts'
+import { listsExactly } from '../support/processes/test-member.ts'
 
 describe('an address that changes', { concurrency: 2, skip: withoutNamespaces || withoutSerf }, () => {
   test('shows Serf agents one failure and one join when DHCP changes its address', async (t) => {

@@ -5,11 +5,11 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { VirtualNetwork, withoutNamespaces } from '../helpers/networks/virtual-network.ts'
-import { MemberProcess } from '../helpers/processes/member-process.ts'
-import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
-import { listsExactly } from '../helpers/processes/test-member.ts'
-import { IS_RELEASE } from '../helpers/scale.ts'
+import { VirtualNetwork, withoutNamespaces } from '../support/networks/virtual-network.ts'
+import { MemberProcess } from '../support/processes/member-process.ts'
+import { SerfAgent, withoutSerf } from '../support/processes/serf-agent.ts'
+import { listsExactly } from '../support/processes/test-member.ts'
+import { IS_RELEASE } from '../support/scale.ts'
 
 /** On an idle machine, all peers have the new address within this time. */
 const MAX_PROPAGATION_MS = 15_000

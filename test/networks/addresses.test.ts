@@ -5,10 +5,10 @@
 import assert from 'node:assert/strict'
 import { describe, type TestContext, test } from 'node:test'
 import type { ClusterOptions } from 'folkmoot'
-import { pair, withoutNamespaces } from '../helpers/networks/virtual-network.ts'
-import { MemberProcess } from '../helpers/processes/member-process.ts'
-import { listsExactly } from '../helpers/processes/test-member.ts'
-import { IS_RELEASE } from '../helpers/scale.ts'
+import { pair, withoutNamespaces } from '../support/networks/virtual-network.ts'
+import { MemberProcess } from '../support/processes/member-process.ts'
+import { listsExactly } from '../support/processes/test-member.ts'
+import { IS_RELEASE } from '../support/scale.ts'
 
 interface Case {
   what: string

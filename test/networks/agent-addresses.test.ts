@@ -3,10 +3,10 @@
  * an interface that has no address.
  */
 import { describe, test } from 'node:test'
-import { pair, withoutNamespaces } from '../helpers/networks/virtual-network.ts'
-import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
-import { listsExactly } from '../helpers/processes/test-member.ts'
-import { IS_RELEASE } from '../helpers/scale.ts'
+import { pair, withoutNamespaces } from '../support/networks/virtual-network.ts'
+import { SerfAgent, withoutSerf } from '../support/processes/serf-agent.ts'
+import { listsExactly } from '../support/processes/test-member.ts'
+import { IS_RELEASE } from '../support/scale.ts'
 
 type Case = readonly [flags: string, address: string]
 

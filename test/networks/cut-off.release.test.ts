@@ -1,11 +1,11 @@
 /** A member is cut off from real Serf agents, which believe every dead message that reaches them. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { eventually } from '../helpers/eventually.ts'
-import { VirtualNetwork, withoutNamespaces } from '../helpers/networks/virtual-network.ts'
-import { MemberProcess } from '../helpers/processes/member-process.ts'
-import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
-import { allAlive, joinAll } from '../helpers/processes/test-member.ts'
+import { eventually } from '../support/eventually.ts'
+import { VirtualNetwork, withoutNamespaces } from '../support/networks/virtual-network.ts'
+import { MemberProcess } from '../support/processes/member-process.ts'
+import { SerfAgent, withoutSerf } from '../support/processes/serf-agent.ts'
+import { allAlive, joinAll } from '../support/processes/test-member.ts'
 
 const AGENTS = 8
 const skip = withoutNamespaces || withoutSerf

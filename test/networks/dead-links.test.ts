@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { describe, type TestContext, test } from 'node:test'
-import { FLOODED, MessagingProcess } from '../harness/processes/messaging-process.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { LOAD_TOLERANT } from '../helpers/local.ts'
-import { inNamespace, NetworkNamespace, withoutNamespaces } from '../helpers/networks/virtual-network.ts'
+import { eventually } from '../support/eventually.ts'
+import { LOAD_TOLERANT } from '../support/local.ts'
+import { inNamespace, NetworkNamespace, withoutNamespaces } from '../support/networks/virtual-network.ts'
+import { FLOODED, MessagingProcess } from '../support/processes/messaging-process.ts'
 
 const [CALLER, SERVER] = ['10.77.0.1', '10.77.0.2']
 const PORT = 7946

@@ -7,12 +7,12 @@ import { syncBuiltinESMExports } from 'node:module'
 import os from 'node:os'
 import { test } from 'node:test'
 import { Cluster, InvalidOption } from '../../src/index.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { startMember } from '../helpers/members.ts'
-import { VirtualNetwork, withoutNamespaces } from '../helpers/networks/virtual-network.ts'
-import { MemberProcess } from '../helpers/processes/member-process.ts'
-import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
-import { allAlive } from '../helpers/processes/test-member.ts'
+import { eventually } from '../support/eventually.ts'
+import { startMember } from '../support/members.ts'
+import { VirtualNetwork, withoutNamespaces } from '../support/networks/virtual-network.ts'
+import { MemberProcess } from '../support/processes/member-process.ts'
+import { SerfAgent, withoutSerf } from '../support/processes/serf-agent.ts'
+import { allAlive } from '../support/processes/test-member.ts'
 
 test('finds members and agents of the same name without seeds', {
   skip: withoutNamespaces || withoutSerf,

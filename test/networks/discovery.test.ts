@@ -6,12 +6,12 @@ import assert from 'node:assert/strict'
 import { spawn, spawnSync } from 'node:child_process'
 import { hostname } from 'node:os'
 import { describe, type TestContext, test } from 'node:test'
-import { killAtExit } from '../harness/processes/child-process.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { type Machine, VirtualNetwork, withoutNamespaces } from '../helpers/networks/virtual-network.ts'
-import { type Program, SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
-import { allAlive } from '../helpers/processes/test-member.ts'
-import { IS_RELEASE } from '../helpers/scale.ts'
+import { eventually } from '../support/eventually.ts'
+import { type Machine, VirtualNetwork, withoutNamespaces } from '../support/networks/virtual-network.ts'
+import { killAtExit } from '../support/processes/child-process.ts'
+import { type Program, SerfAgent, withoutSerf } from '../support/processes/serf-agent.ts'
+import { allAlive } from '../support/processes/test-member.ts'
+import { IS_RELEASE } from '../support/scale.ts'
 
 const WAIT = { within: 30_000, every: 500 }
 const skip = withoutNamespaces || withoutSerf

@@ -1,11 +1,11 @@
 /** User events across a real partition, beside a Serf agent and beside older releases, judged by `EventRule`. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { eventually } from '../helpers/eventually.ts'
-import { type JudgedMember, type JudgedOptions, JudgedProcesses } from '../helpers/judged-processes.ts'
-import { type Machine, VirtualNetwork, withoutNamespaces } from '../helpers/networks/virtual-network.ts'
-import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
-import { LINKED_RELEASES, releasedLibrary, withoutReleased } from '../helpers/released.ts'
+import { eventually } from '../support/eventually.ts'
+import { type JudgedMember, type JudgedOptions, JudgedProcesses } from '../support/judged-processes.ts'
+import { type Machine, VirtualNetwork, withoutNamespaces } from '../support/networks/virtual-network.ts'
+import { SerfAgent, withoutSerf } from '../support/processes/serf-agent.ts'
+import { LINKED_RELEASES, releasedLibrary, withoutReleased } from '../support/released.ts'
 
 /** More than a push/pull carries. */
 const BUSY_EVENTS = 600

@@ -5,14 +5,14 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import type { ClusterOptions } from 'folkmoot'
-import { eventually } from '../helpers/eventually.ts'
+import { eventually } from '../support/eventually.ts'
 import {
   type NetworkNamespace,
   VirtualNetwork,
   withoutNamespaces,
-} from '../helpers/networks/virtual-network.ts'
-import { MemberHost } from '../helpers/processes/member-process.ts'
-import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
+} from '../support/networks/virtual-network.ts'
+import { MemberHost } from '../support/processes/member-process.ts'
+import { SerfAgent, withoutSerf } from '../support/processes/serf-agent.ts'
 
 const EVENTS = 200
 const skip = withoutNamespaces || withoutSerf

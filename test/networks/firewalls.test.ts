@@ -10,17 +10,17 @@ import assert from 'node:assert/strict'
 import { describe, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { MemberPath } from 'folkmoot'
-import { eventually } from '../helpers/eventually.ts'
+import { eventually } from '../support/eventually.ts'
 import {
   type FirewallRule,
   type Machine,
   VirtualNetwork,
   withoutNamespaces,
-} from '../helpers/networks/virtual-network.ts'
-import { MemberProcess } from '../helpers/processes/member-process.ts'
-import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
-import { allAlive, joinAll, type TestMember } from '../helpers/processes/test-member.ts'
-import { IS_RELEASE } from '../helpers/scale.ts'
+} from '../support/networks/virtual-network.ts'
+import { MemberProcess } from '../support/processes/member-process.ts'
+import { SerfAgent, withoutSerf } from '../support/processes/serf-agent.ts'
+import { allAlive, joinAll, type TestMember } from '../support/processes/test-member.ts'
+import { IS_RELEASE } from '../support/scale.ts'
 
 const WAIT = { within: 60_000, every: 500 }
 

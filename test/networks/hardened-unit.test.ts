@@ -5,9 +5,9 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { test } from 'node:test'
-import { freePort } from '../helpers/networks/addresses.ts'
-import { FOLKMOOT_CLI } from '../helpers/processes/serf-agent.ts'
-import { IS_CI } from '../helpers/scale.ts'
+import { freePort } from '../support/networks/addresses.ts'
+import { FOLKMOOT_CLI } from '../support/processes/serf-agent.ts'
+import { IS_CI } from '../support/scale.ts'
 
 /** Installs the filter of system calls that systemd would, and then runs its arguments. */
 const RESTRICTED = `

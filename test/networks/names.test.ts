@@ -7,18 +7,18 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
-import { kill, killAtExit } from '../harness/processes/child-process.ts'
 import {
   inNamespace,
   type NetworkNamespace,
   VirtualNetwork,
   withoutNamespaces,
-} from '../helpers/networks/virtual-network.ts'
-import { MemberProcess } from '../helpers/processes/member-process.ts'
-import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
-import { listsExactly } from '../helpers/processes/test-member.ts'
+} from '../support/networks/virtual-network.ts'
+import { kill, killAtExit } from '../support/processes/child-process.ts'
+import { MemberProcess } from '../support/processes/member-process.ts'
+import { SerfAgent, withoutSerf } from '../support/processes/serf-agent.ts'
+import { listsExactly } from '../support/processes/test-member.ts'
 
-const NAME_SERVER = join(import.meta.dirname, '..', 'helpers', 'networks', 'ipv4-name-server.js')
+const NAME_SERVER = join(import.meta.dirname, '..', 'support', 'networks', 'ipv4-name-server.js')
 
 /** Starts the name server on this host. It gives this address for every name. */
 async function serveNames(

@@ -6,12 +6,12 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { eventually } from '../helpers/eventually.ts'
-import { folderOf } from '../helpers/local.ts'
-import { VirtualNetwork, withoutNamespaces } from '../helpers/networks/virtual-network.ts'
-import { MemberProcess } from '../helpers/processes/member-process.ts'
-import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
-import { allAlive, listsExactly } from '../helpers/processes/test-member.ts'
+import { eventually } from '../support/eventually.ts'
+import { folderOf } from '../support/local.ts'
+import { VirtualNetwork, withoutNamespaces } from '../support/networks/virtual-network.ts'
+import { MemberProcess } from '../support/processes/member-process.ts'
+import { SerfAgent, withoutSerf } from '../support/processes/serf-agent.ts'
+import { allAlive, listsExactly } from '../support/processes/test-member.ts'
 
 /** Waits until a member has dialled this often, for what the metric counts. */
 async function hasTried(member: MemberProcess, metric: string, times: number): Promise<void> {

@@ -10,11 +10,11 @@ import {
   pair,
   VirtualNetwork,
   withoutNamespaces,
-} from '../helpers/networks/virtual-network.ts'
-import { MemberProcess } from '../helpers/processes/member-process.ts'
-import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
-import { listsExactly } from '../helpers/processes/test-member.ts'
-import { IS_RELEASE } from '../helpers/scale.ts'
+} from '../support/networks/virtual-network.ts'
+import { MemberProcess } from '../support/processes/member-process.ts'
+import { SerfAgent, withoutSerf } from '../support/processes/serf-agent.ts'
+import { listsExactly } from '../support/processes/test-member.ts'
+import { IS_RELEASE } from '../support/scale.ts'
 
 /**
  * A second network behind the default route, in which each machine has the same address. It

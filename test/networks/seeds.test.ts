@@ -4,11 +4,11 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { eventually } from '../helpers/eventually.ts'
-import { VirtualNetwork, withoutNamespaces } from '../helpers/networks/virtual-network.ts'
-import { MemberProcess } from '../helpers/processes/member-process.ts'
-import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
-import { allAlive } from '../helpers/processes/test-member.ts'
+import { eventually } from '../support/eventually.ts'
+import { VirtualNetwork, withoutNamespaces } from '../support/networks/virtual-network.ts'
+import { MemberProcess } from '../support/processes/member-process.ts'
+import { SerfAgent, withoutSerf } from '../support/processes/serf-agent.ts'
+import { allAlive } from '../support/processes/test-member.ts'
 
 const WAIT = { within: 60_000, every: 300 }
 

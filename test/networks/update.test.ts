@@ -6,12 +6,12 @@ import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { before, describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { eventually } from '../helpers/eventually.ts'
-import { type Machine, VirtualNetwork, withoutNamespaces } from '../helpers/networks/virtual-network.ts'
-import { type Program, SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
-import { allAlive } from '../helpers/processes/test-member.ts'
-import { type Release, releasedFolder, withoutReleased } from '../helpers/released.ts'
-import { IS_RELEASE } from '../helpers/scale.ts'
+import { eventually } from '../support/eventually.ts'
+import { type Machine, VirtualNetwork, withoutNamespaces } from '../support/networks/virtual-network.ts'
+import { type Program, SerfAgent, withoutSerf } from '../support/processes/serf-agent.ts'
+import { allAlive } from '../support/processes/test-member.ts'
+import { type Release, releasedFolder, withoutReleased } from '../support/released.ts'
+import { IS_RELEASE } from '../support/scale.ts'
 
 const skip = withoutNamespaces || withoutSerf || withoutReleased
 /**

@@ -7,7 +7,7 @@ import { cpSync, mkdirSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
-import { IS_RELEASE } from '../helpers/scale.ts'
+import { IS_RELEASE } from '../support/scale.ts'
 import { bundlers, consumer, folderIn, programUnder, root, run, withoutRegistry } from './installations.ts'
 
 const skip = await withoutRegistry()

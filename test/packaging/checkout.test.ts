@@ -7,7 +7,7 @@ import { existsSync, mkdirSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
-import { IS_RELEASE } from '../helpers/scale.ts'
+import { IS_RELEASE } from '../support/scale.ts'
 import {
   blockUnder,
   folderIn,

@@ -5,9 +5,9 @@ import { once } from 'node:events'
 import { type TestContext, test } from 'node:test'
 import { io } from 'socket.io-client'
 import { http, skip as withoutLinux } from '../examples/instances.ts'
-import { killGroup } from '../harness/processes/child-process.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { freshIp } from '../helpers/networks/addresses.ts'
+import { eventually } from '../support/eventually.ts'
+import { freshIp } from '../support/networks/addresses.ts'
+import { killGroup } from '../support/processes/child-process.ts'
 import { folderWithSocketIo, withoutRegistry } from './installations.ts'
 
 const skip = withoutLinux || (await withoutRegistry())

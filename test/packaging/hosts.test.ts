@@ -8,7 +8,7 @@ import { existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from '
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
-import { IS_RELEASE } from '../helpers/scale.ts'
+import { IS_RELEASE } from '../support/scale.ts'
 import {
   folderIn,
   hosts,

@@ -23,8 +23,8 @@ import {
 import { delimiter, dirname, join, relative } from 'node:path'
 import type { TestContext } from 'node:test'
 import { promisify } from 'node:util'
-import { cacheDirectory } from '../harness/cache.ts'
-import { IS_CI } from '../helpers/scale.ts'
+import { cacheDirectory } from '../support/cache.ts'
+import { IS_CI } from '../support/scale.ts'
 
 export const root = join(import.meta.dirname, '..', '..', '..')
 const keptIn = cacheDirectory('packaging')

@@ -12,8 +12,8 @@ import { describe, type TestContext, test } from 'node:test'
 import { publint } from 'publint'
 import { formatMessage } from 'publint/utils'
 import { blocksOf } from '../docs/pages.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { startMember } from '../helpers/members.ts'
+import { eventually } from '../support/eventually.ts'
+import { startMember } from '../support/members.ts'
 import {
   consumer,
   folderIn,

@@ -6,9 +6,9 @@ import { describe, type TestContext, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { Cluster, type ClusterOptions } from 'folkmoot'
 import { rowsOf } from '../docs/pages.ts'
-import { checkout } from '../helpers/checkout.ts'
-import { folderOf, LOAD_TOLERANT } from '../helpers/local.ts'
-import { LINKED_RELEASES, releasedFolder, withoutReleased } from '../helpers/released.ts'
+import { checkout } from '../support/checkout.ts'
+import { folderOf, LOAD_TOLERANT } from '../support/local.ts'
+import { LINKED_RELEASES, releasedFolder, withoutReleased } from '../support/released.ts'
 
 const textOf = (file: string) => readFileSync(file, 'utf8')
 

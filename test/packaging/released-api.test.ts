@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Cluster, type ClusterEvents, type ClusterOptions, InvalidOption } from 'folkmoot'
-import { startMember } from '../helpers/members.ts'
+import { startMember } from '../support/members.ts'
 
 // These lines compile only if the types exist.
 export type {

@@ -8,8 +8,8 @@ import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
-import { programFolder } from '../helpers/local.ts'
-import { RELEASES, withoutReleased } from '../helpers/released.ts'
+import { programFolder } from '../support/local.ts'
+import { RELEASES, withoutReleased } from '../support/released.ts'
 
 const root = join(import.meta.dirname, '..', '..', '..')
 

@@ -11,9 +11,9 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { Cluster } from 'folkmoot'
-import { eventually } from '../helpers/eventually.ts'
-import { addressOf, DETECTING } from '../helpers/local.ts'
-import { IS_RELEASE } from '../helpers/scale.ts'
+import { eventually } from '../support/eventually.ts'
+import { addressOf, DETECTING } from '../support/local.ts'
+import { IS_RELEASE } from '../support/scale.ts'
 import {
   blockUnder,
   bundlers,

@@ -9,10 +9,10 @@ import { type DrainOptions, handleSignals, type SignalOptions } from 'folkmoot'
 import { serveAgent } from 'folkmoot/agent'
 import { connect } from 'folkmoot/client'
 import { pages, textOf } from '../docs/pages.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { addressOf } from '../helpers/local.ts'
-import { tolerantMember } from '../helpers/members.ts'
-import { imitate } from '../helpers/platform.ts'
+import { eventually } from '../support/eventually.ts'
+import { addressOf } from '../support/local.ts'
+import { tolerantMember } from '../support/members.ts'
+import { imitate } from '../support/platform.ts'
 
 const start = (t: TestContext, nodeName: string) => tolerantMember(t, { nodeName, leavePropagateDelay: 0 })
 

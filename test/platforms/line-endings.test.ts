@@ -4,8 +4,8 @@ import { execFileSync } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { checkout } from '../helpers/checkout.ts'
-import { folderOf } from '../helpers/local.ts'
+import { checkout } from '../support/checkout.ts'
+import { folderOf } from '../support/local.ts'
 
 test('a checkout has LF, which the linter and the style hash of the dashboard require', {
   skip: !existsSync(join(checkout, '.git')) && 'this is not a Git checkout',

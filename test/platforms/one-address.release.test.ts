@@ -6,11 +6,11 @@ import assert from 'node:assert/strict'
 import { mkdirSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { inNamespace, NetworkNamespace } from '../harness/processes/namespaces.ts'
-import { modulePath } from '../helpers/checkout.ts'
-import { folderOf } from '../helpers/local.ts'
-import { withoutNamespaces } from '../helpers/networks/virtual-network.ts'
 import { run } from '../packaging/installations.ts'
+import { modulePath } from '../support/checkout.ts'
+import { folderOf } from '../support/local.ts'
+import { withoutNamespaces } from '../support/networks/virtual-network.ts'
+import { inNamespace, NetworkNamespace } from '../support/processes/namespaces.ts'
 
 const MACOS_TMPDIR_BYTES = 48
 const TIMEOUT_MS = 1_800_000

@@ -5,15 +5,15 @@ import { delimiter, join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { serveAgent } from 'folkmoot/agent'
-import { modulePath } from '../helpers/checkout.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { folderOf } from '../helpers/local.ts'
-import { startMember } from '../helpers/members.ts'
-import { freshIp } from '../helpers/networks/addresses.ts'
-import { imitate } from '../helpers/platform.ts'
-import { Running } from '../helpers/processes/serf-agent.ts'
+import { modulePath } from '../support/checkout.ts'
+import { eventually } from '../support/eventually.ts'
+import { folderOf } from '../support/local.ts'
+import { startMember } from '../support/members.ts'
+import { freshIp } from '../support/networks/addresses.ts'
+import { imitate } from '../support/platform.ts'
+import { Running } from '../support/processes/serf-agent.ts'
 
-const AS_WINDOWS = pathToFileURL(modulePath('test/helpers/programs/as-windows.ts'))
+const AS_WINDOWS = pathToFileURL(modulePath('test/support/programs/as-windows.ts'))
 
 /** Like `cmd.exe`, it runs its last argument in a child process and waits for it. */
 const CMD = `#!/bin/sh

@@ -4,10 +4,10 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync, openSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { isRunning, killAtExit } from '../harness/processes/child-process.ts'
-import { inNamespace, NetworkNamespace, type Scope } from '../harness/processes/namespaces.ts'
-import { eventually } from '../helpers/eventually.ts'
 import { run, windowsNode } from '../packaging/installations.ts'
+import { eventually } from '../support/eventually.ts'
+import { isRunning, killAtExit } from '../support/processes/child-process.ts'
+import { inNamespace, NetworkNamespace, type Scope } from '../support/processes/namespaces.ts'
 
 const OUTPUT_TIMEOUT_MS = 120_000
 

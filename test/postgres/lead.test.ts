@@ -4,12 +4,12 @@
  */
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import { eventually } from '../helpers/eventually.ts'
-import { IS_RELEASE } from '../helpers/scale.ts'
-import { PostgresServer, sql, WITHOUT_POSTGRES } from '../helpers/servers/postgres-server.ts'
-import { relayTo } from '../helpers/servers/relay.ts'
-import { StoreMember } from '../helpers/servers/store-member.ts'
-import { LEAD_KEY } from '../helpers/servers/store-program.ts'
+import { eventually } from '../support/eventually.ts'
+import { IS_RELEASE } from '../support/scale.ts'
+import { PostgresServer, sql, WITHOUT_POSTGRES } from '../support/servers/postgres-server.ts'
+import { relayTo } from '../support/servers/relay.ts'
+import { StoreMember } from '../support/servers/store-member.ts'
+import { LEAD_KEY } from '../support/servers/store-program.ts'
 import { MIGRATION } from './migration.ts'
 
 /** A release uses the default, for which the guide gives the times. */

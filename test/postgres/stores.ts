@@ -2,8 +2,8 @@
 import { once } from 'node:events'
 import { type Postgres, type PostgresOptions, type PostgresTerm, postgres } from 'folkmoot/postgres'
 import pg from 'pg'
-import { eventually } from '../helpers/eventually.ts'
-import type { Scope } from '../helpers/servers/programs.ts'
+import { eventually } from '../support/eventually.ts'
+import type { Scope } from '../support/servers/programs.ts'
 
 export const SHORT = { ttl: 2_000 }
 /** No stall of a busy machine ends such a term. */

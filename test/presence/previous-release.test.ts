@@ -5,9 +5,9 @@ import { type TestContext, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import * as current from 'folkmoot'
 import { type Presence, presence } from 'folkmoot/presence'
-import { eventually } from '../helpers/eventually.ts'
-import { addressOf, LOAD_TOLERANT } from '../helpers/local.ts'
-import { releasedFolder, withoutReleased } from '../helpers/released.ts'
+import { eventually } from '../support/eventually.ts'
+import { addressOf, LOAD_TOLERANT } from '../support/local.ts'
+import { releasedFolder, withoutReleased } from '../support/released.ts'
 
 const HOUR_MS = 3_600_000
 

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict'
 import { type ChildProcess, fork } from 'node:child_process'
 import { type TestContext, test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
-import { Calls, kill, killAtExit } from '../harness/processes/child-process.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { DETECTING, folderOf } from '../helpers/local.ts'
+import { eventually } from '../support/eventually.ts'
+import { DETECTING, folderOf } from '../support/local.ts'
+import { Calls, kill, killAtExit } from '../support/processes/child-process.ts'
 import type { PresenceFunctions } from './program.ts'
 
 const ENTRIES = 1_500

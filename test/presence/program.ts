@@ -1,7 +1,7 @@
 /** A process with entries under its own ID, which records what disappears from its list. */
 import { Cluster, type ClusterOptions } from 'folkmoot'
 import { type Presence, presence } from 'folkmoot/presence'
-import { serveCalls } from '../harness/processes/child-process.ts'
+import { serveCalls } from '../support/processes/child-process.ts'
 
 interface Removal {
   readonly key: string

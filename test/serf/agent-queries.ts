@@ -1,8 +1,8 @@
 /** Queries that a Serf agent sends. Its command line would wait for the whole timeout of each. */
 import type { TestContext } from 'node:test'
 import { dialAgent } from '../../src/cli/connect.ts'
-import { eventually } from '../helpers/eventually.ts'
-import type { SerfAgent } from '../helpers/processes/serf-agent.ts'
+import { eventually } from '../support/eventually.ts'
+import type { SerfAgent } from '../support/processes/serf-agent.ts'
 
 const TIMEOUT_NS = 60_000_000_000
 

@@ -3,13 +3,13 @@ import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { kill, killAtExit } from '../harness/processes/child-process.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { freshIp } from '../helpers/networks/addresses.ts'
-import { addressOf, lightMember, listed, memberEvents, REPEATING } from '../helpers/processes/pool.ts'
-import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
+import { eventually } from '../support/eventually.ts'
+import { freshIp } from '../support/networks/addresses.ts'
+import { kill, killAtExit } from '../support/processes/child-process.ts'
+import { addressOf, lightMember, listed, memberEvents, REPEATING } from '../support/processes/pool.ts'
+import { SerfAgent, withoutSerf } from '../support/processes/serf-agent.ts'
 
-const PROGRAM = fileURLToPath(new URL('../helpers/programs/blocked-crash.js', import.meta.url))
+const PROGRAM = fileURLToPath(new URL('../support/programs/blocked-crash.js', import.meta.url))
 
 test('reports no failure of a member whose threads crash beside a busy main thread', {
   skip: withoutSerf,

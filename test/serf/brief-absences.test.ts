@@ -5,10 +5,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { freshIp } from '../helpers/networks/addresses.ts'
-import { addressOf, lightMember, listed, memberEvents } from '../helpers/processes/pool.ts'
-import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
-import { IS_RELEASE, scaled } from '../helpers/scale.ts'
+import { freshIp } from '../support/networks/addresses.ts'
+import { addressOf, lightMember, listed, memberEvents } from '../support/processes/pool.ts'
+import { SerfAgent, withoutSerf } from '../support/processes/serf-agent.ts'
+import { IS_RELEASE, scaled } from '../support/scale.ts'
 
 const RESTARTS = scaled(IS_RELEASE ? 10 : 2)
 /** Milliseconds without the agent. After three seconds of refusals it would be declared dead. */

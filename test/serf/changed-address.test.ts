@@ -7,11 +7,11 @@
 import assert from 'node:assert/strict'
 import { describe, type TestContext, test } from 'node:test'
 import type { Cluster } from 'folkmoot'
-import { eventually } from '../helpers/eventually.ts'
-import { freshIp } from '../helpers/networks/addresses.ts'
-import { MemberProcess } from '../helpers/processes/member-process.ts'
-import { addressOf, DETECTING, lightMember, listed, WITH_SERF } from '../helpers/processes/pool.ts'
-import { SerfAgent } from '../helpers/processes/serf-agent.ts'
+import { eventually } from '../support/eventually.ts'
+import { freshIp } from '../support/networks/addresses.ts'
+import { MemberProcess } from '../support/processes/member-process.ts'
+import { addressOf, DETECTING, lightMember, listed, WITH_SERF } from '../support/processes/pool.ts'
+import { SerfAgent } from '../support/processes/serf-agent.ts'
 
 const WAIT = { within: 60_000 }
 

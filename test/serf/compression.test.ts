@@ -4,11 +4,11 @@
  */
 import assert from 'node:assert/strict'
 import { describe, type TestContext, test } from 'node:test'
-import { eventually } from '../helpers/eventually.ts'
-import { freePort, freshIp } from '../helpers/networks/addresses.ts'
-import { lightMember, PLACEMENTS, WITH_SERF } from '../helpers/processes/pool.ts'
-import { SerfAgent } from '../helpers/processes/serf-agent.ts'
-import { TYPE, typesIn, WireTap } from '../helpers/processes/wire-tap.ts'
+import { eventually } from '../support/eventually.ts'
+import { freePort, freshIp } from '../support/networks/addresses.ts'
+import { lightMember, PLACEMENTS, WITH_SERF } from '../support/processes/pool.ts'
+import { SerfAgent } from '../support/processes/serf-agent.ts'
+import { TYPE, typesIn, WireTap } from '../support/processes/wire-tap.ts'
 
 interface Sent {
   /** The type bytes of all packets that the member has sent. */

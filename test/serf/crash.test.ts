@@ -11,12 +11,12 @@ import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
 import { ActorExited, type Cluster, type ClusterEvent, type ClusterOptions } from 'folkmoot'
 import type { ActorName } from '../../src/errors/errors.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { type Fault, type Faults, plant } from '../helpers/faults/faults.ts'
-import { folderOf } from '../helpers/local.ts'
-import { addressOf, REPEATING, threadedMember } from '../helpers/processes/pool.ts'
-import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
-import { IS_RELEASE } from '../helpers/scale.ts'
+import { eventually } from '../support/eventually.ts'
+import { type Fault, type Faults, plant } from '../support/faults/faults.ts'
+import { folderOf } from '../support/local.ts'
+import { addressOf, REPEATING, threadedMember } from '../support/processes/pool.ts'
+import { SerfAgent, withoutSerf } from '../support/processes/serf-agent.ts'
+import { IS_RELEASE } from '../support/scale.ts'
 
 const ACTORS: readonly ActorName[] = ['detector', 'gossip', 'dispatch']
 /** Little memory for each thread, so that it runs out soon. */

@@ -7,8 +7,8 @@ import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { describe, type TestContext, test } from 'node:test'
 import { Cluster, type ClusterOptions } from 'folkmoot'
-import { eventually } from '../helpers/eventually.ts'
-import { freshIp } from '../helpers/networks/addresses.ts'
+import { eventually } from '../support/eventually.ts'
+import { freshIp } from '../support/networks/addresses.ts'
 import {
   addressOf,
   DETECTING,
@@ -16,10 +16,10 @@ import {
   listed,
   memberEvents,
   WITH_SERF,
-} from '../helpers/processes/pool.ts'
-import { SerfAgent } from '../helpers/processes/serf-agent.ts'
-import { WireTap } from '../helpers/processes/wire-tap.ts'
-import { IS_RELEASE } from '../helpers/scale.ts'
+} from '../support/processes/pool.ts'
+import { SerfAgent } from '../support/processes/serf-agent.ts'
+import { WireTap } from '../support/processes/wire-tap.ts'
+import { IS_RELEASE } from '../support/scale.ts'
 
 const keyOf = (bytes: 16 | 24 | 32) => randomBytes(bytes).toString('base64')
 

@@ -5,9 +5,8 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import type { UserEvent } from 'folkmoot'
-import { textOf } from '../harness/text.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { folderOf } from '../helpers/local.ts'
+import { eventually } from '../support/eventually.ts'
+import { folderOf } from '../support/local.ts'
 import {
   joinAgents,
   lightMember,
@@ -16,8 +15,9 @@ import {
   threadedMember,
   twoAgents,
   WITH_SERF,
-} from '../helpers/processes/pool.ts'
-import { SerfAgent } from '../helpers/processes/serf-agent.ts'
+} from '../support/processes/pool.ts'
+import { SerfAgent } from '../support/processes/serf-agent.ts'
+import { textOf } from '../support/text.ts'
 
 describe('events and tags', WITH_SERF, () => {
   for (const threads of PLACEMENTS) {

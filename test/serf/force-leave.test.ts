@@ -1,7 +1,7 @@
 /** Forced leaves and prunes between members and Serf agents, in both directions. */
 import assert from 'node:assert/strict'
 import { describe, type TestContext, test } from 'node:test'
-import { eventually } from '../helpers/eventually.ts'
+import { eventually } from '../support/eventually.ts'
 import {
   addressOf,
   DETECTING,
@@ -10,8 +10,8 @@ import {
   listed,
   twoAgents,
   WITH_SERF,
-} from '../helpers/processes/pool.ts'
-import { SerfAgent } from '../helpers/processes/serf-agent.ts'
+} from '../support/processes/pool.ts'
+import { SerfAgent } from '../support/processes/serf-agent.ts'
 
 /**
  * A member and an agent, and a third one named `gone` that has failed. Gossip goes to failed members

@@ -5,9 +5,9 @@
 
 import assert from 'node:assert/strict'
 import { describe, type TestContext, test } from 'node:test'
-import { freshIp } from '../helpers/networks/addresses.ts'
-import { MemberProcess } from '../helpers/processes/member-process.ts'
-import { pingInProcess } from '../helpers/processes/pinger-process.ts'
+import { freshIp } from '../support/networks/addresses.ts'
+import { MemberProcess } from '../support/processes/member-process.ts'
+import { pingInProcess } from '../support/processes/pinger-process.ts'
 import {
   DETECTING,
   lightMember,
@@ -15,9 +15,9 @@ import {
   memberEvents,
   REPEATING,
   twoAgents,
-} from '../helpers/processes/pool.ts'
-import { type SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
-import { IS_RELEASE, SCALE, scaled } from '../helpers/scale.ts'
+} from '../support/processes/pool.ts'
+import { type SerfAgent, withoutSerf } from '../support/processes/serf-agent.ts'
+import { IS_RELEASE, SCALE, scaled } from '../support/scale.ts'
 
 /** The duration of each kind of work that keeps a processor busy. */
 const BUSY_MS = scaled(12_000)

@@ -10,10 +10,10 @@ import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { describe, test } from 'node:test'
 import { type Cluster, JoinRefused, JoinUnconfirmed, type Refusal } from 'folkmoot'
-import { stateOf } from '../harness/messages.ts'
-import { ask } from '../helpers/malformed-input.ts'
-import { addressOf, joinAgents, lightMember, twoAgents, WITH_SERF } from '../helpers/processes/pool.ts'
-import { SerfAgent } from '../helpers/processes/serf-agent.ts'
+import { ask } from '../support/malformed-input.ts'
+import { stateOf } from '../support/messages.ts'
+import { addressOf, joinAgents, lightMember, twoAgents, WITH_SERF } from '../support/processes/pool.ts'
+import { SerfAgent } from '../support/processes/serf-agent.ts'
 
 const key = () => randomBytes(32).toString('base64')
 

@@ -10,11 +10,11 @@ import { createServer } from 'node:net'
 import { describe, type TestContext, test } from 'node:test'
 import { JoinRefused } from 'folkmoot'
 import { decodeStream, encodeTree, type Tree } from 'folkmoot/wire'
-import { eventually } from '../helpers/eventually.ts'
-import { ask } from '../helpers/malformed-input.ts'
-import { freshIp } from '../helpers/networks/addresses.ts'
-import { addressOf, lightMember, WITH_SERF } from '../helpers/processes/pool.ts'
-import { SerfAgent } from '../helpers/processes/serf-agent.ts'
+import { eventually } from '../support/eventually.ts'
+import { ask } from '../support/malformed-input.ts'
+import { freshIp } from '../support/networks/addresses.ts'
+import { addressOf, lightMember, WITH_SERF } from '../support/processes/pool.ts'
+import { SerfAgent } from '../support/processes/serf-agent.ts'
 
 /** The ranges as pmin, pmax, pcur, dmin, dmax, dcur. This package has 1, 5, 2, 2, 5, 5. */
 const RANGES: [what: string, versions: number[], complaint: RegExp][] = [

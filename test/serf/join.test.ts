@@ -11,8 +11,8 @@ import {
   PROTOCOL,
   twoAgents,
   WITH_SERF,
-} from '../helpers/processes/pool.ts'
-import type { SerfAgent, SerfMember } from '../helpers/processes/serf-agent.ts'
+} from '../support/processes/pool.ts'
+import type { SerfAgent, SerfMember } from '../support/processes/serf-agent.ts'
 
 const byName = (a: { name: string }, b: { name: string }) => (a.name < b.name ? -1 : 1)
 

@@ -8,8 +8,8 @@ import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Cluster, RotationStopped } from 'folkmoot'
-import { eventually } from '../helpers/eventually.ts'
-import { folderOf } from '../helpers/local.ts'
+import { eventually } from '../support/eventually.ts'
+import { folderOf } from '../support/local.ts'
 import {
   addressOf,
   DETECTING,
@@ -18,8 +18,8 @@ import {
   listed,
   userEvents,
   WITH_SERF,
-} from '../helpers/processes/pool.ts'
-import { SerfAgent } from '../helpers/processes/serf-agent.ts'
+} from '../support/processes/pool.ts'
+import { SerfAgent } from '../support/processes/serf-agent.ts'
 
 const keyOf = () => randomBytes(32).toString('base64')
 /** The counters of packets and streams that no key could decrypt. */

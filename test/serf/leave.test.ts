@@ -5,9 +5,9 @@
  */
 import assert from 'node:assert/strict'
 import { describe, type TestContext, test } from 'node:test'
-import { eventually } from '../helpers/eventually.ts'
-import { freshIp } from '../helpers/networks/addresses.ts'
-import { MemberProcess } from '../helpers/processes/member-process.ts'
+import { eventually } from '../support/eventually.ts'
+import { freshIp } from '../support/networks/addresses.ts'
+import { MemberProcess } from '../support/processes/member-process.ts'
 import {
   addressOf,
   DETECTING,
@@ -19,9 +19,9 @@ import {
   REPEATING,
   twoAgents,
   WITH_SERF,
-} from '../helpers/processes/pool.ts'
-import { SerfAgent } from '../helpers/processes/serf-agent.ts'
-import { IS_RELEASE, scaled } from '../helpers/scale.ts'
+} from '../support/processes/pool.ts'
+import { SerfAgent } from '../support/processes/serf-agent.ts'
+import { IS_RELEASE, scaled } from '../support/scale.ts'
 
 /** The events about one member except its join, which may come late. */
 function about(received: string[], name: string): string[] {

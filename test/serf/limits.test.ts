@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { EventTooLarge, TagsTooLarge } from 'folkmoot'
-import { eventually } from '../helpers/eventually.ts'
-import { joinAgents, lightMember, listed, WITH_SERF } from '../helpers/processes/pool.ts'
-import { SerfAgent } from '../helpers/processes/serf-agent.ts'
+import { eventually } from '../support/eventually.ts'
+import { joinAgents, lightMember, listed, WITH_SERF } from '../support/processes/pool.ts'
+import { SerfAgent } from '../support/processes/serf-agent.ts'
 
 const TAGS_LIMIT = 512
 /** The longest payload of an event with a name of one letter and a Lamport time of one byte. */

@@ -7,12 +7,12 @@ import assert from 'node:assert/strict'
 import { describe, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ClusterOptions } from 'folkmoot'
-import { eventually } from '../helpers/eventually.ts'
-import { freshIp } from '../helpers/networks/addresses.ts'
-import { MemberProcess } from '../helpers/processes/member-process.ts'
-import { twoAgents, WITH_SERF } from '../helpers/processes/pool.ts'
-import type { SerfAgent } from '../helpers/processes/serf-agent.ts'
-import { SCALE, scaled } from '../helpers/scale.ts'
+import { eventually } from '../support/eventually.ts'
+import { freshIp } from '../support/networks/addresses.ts'
+import { MemberProcess } from '../support/processes/member-process.ts'
+import { twoAgents, WITH_SERF } from '../support/processes/pool.ts'
+import type { SerfAgent } from '../support/processes/serf-agent.ts'
+import { SCALE, scaled } from '../support/scale.ts'
 
 const STALL_AFTER_MS = scaled(1_000)
 /** The time in which the tag must appear and disappear. */

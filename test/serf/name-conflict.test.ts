@@ -5,9 +5,9 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import type { ConflictLost } from 'folkmoot'
-import { eventually } from '../helpers/eventually.ts'
-import { addressOf, lightMember, listed, twoAgents, WITH_SERF } from '../helpers/processes/pool.ts'
-import { SerfAgent } from '../helpers/processes/serf-agent.ts'
+import { eventually } from '../support/eventually.ts'
+import { addressOf, lightMember, listed, twoAgents, WITH_SERF } from '../support/processes/pool.ts'
+import { SerfAgent } from '../support/processes/serf-agent.ts'
 
 describe('name conflicts', WITH_SERF, () => {
   test('TestSerf_NameResolution: a member that joins with the name of an agent loses it, and is closed', async (t) => {

@@ -5,9 +5,9 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import type { Cluster } from 'folkmoot'
-import { eventually } from '../helpers/eventually.ts'
-import { lightMember, twoAgents } from '../helpers/processes/pool.ts'
-import { withoutSerf } from '../helpers/processes/serf-agent.ts'
+import { eventually } from '../support/eventually.ts'
+import { lightMember, twoAgents } from '../support/processes/pool.ts'
+import { withoutSerf } from '../support/processes/serf-agent.ts'
 
 /** Those of both senders fit the buffer of an agent, so a push/pull brings any that gossip missed. */
 const EVENTS = 200

@@ -5,10 +5,10 @@
 import assert from 'node:assert/strict'
 import { describe, type TestContext, test } from 'node:test'
 import { type Cluster, type QueryEvent, QueryTooLarge } from 'folkmoot'
-import { textOf } from '../harness/text.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { DETECTING, lightMember, listed, REPEATING, WITH_SERF } from '../helpers/processes/pool.ts'
-import { SerfAgent } from '../helpers/processes/serf-agent.ts'
+import { eventually } from '../support/eventually.ts'
+import { DETECTING, lightMember, listed, REPEATING, WITH_SERF } from '../support/processes/pool.ts'
+import { SerfAgent } from '../support/processes/serf-agent.ts'
+import { textOf } from '../support/text.ts'
 import { type AgentQuery, askAgent } from './agent-queries.ts'
 
 interface Pool {

@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { eventually } from '../helpers/eventually.ts'
-import { LOAD_TOLERANT } from '../helpers/local.ts'
-import { freshIp } from '../helpers/networks/addresses.ts'
-import { lightMember, listed, REPEATING } from '../helpers/processes/pool.ts'
-import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
-import { SharingProcess } from '../helpers/processes/sharing-process.ts'
-import { LINKED_RELEASES, releasedFolder, withoutReleased } from '../helpers/released.ts'
+import { eventually } from '../support/eventually.ts'
+import { LOAD_TOLERANT } from '../support/local.ts'
+import { freshIp } from '../support/networks/addresses.ts'
+import { lightMember, listed, REPEATING } from '../support/processes/pool.ts'
+import { SerfAgent, withoutSerf } from '../support/processes/serf-agent.ts'
+import { SharingProcess } from '../support/processes/sharing-process.ts'
+import { LINKED_RELEASES, releasedFolder, withoutReleased } from '../support/released.ts'
 
 const OPTIONS = { ...LOAD_TOLERANT, ...REPEATING, threads: 'none', restartGrace: 30_000 } as const
 

@@ -7,11 +7,11 @@ import { readdirSync } from 'node:fs'
 import { describe, type TestContext, test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
 import type { Cluster } from 'folkmoot'
-import { eventually } from '../helpers/eventually.ts'
-import { folderOf } from '../helpers/local.ts'
-import { startMember } from '../helpers/members.ts'
-import { freshIp } from '../helpers/networks/addresses.ts'
-import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
+import { eventually } from '../support/eventually.ts'
+import { folderOf } from '../support/local.ts'
+import { startMember } from '../support/members.ts'
+import { freshIp } from '../support/networks/addresses.ts'
+import { SerfAgent, withoutSerf } from '../support/processes/serf-agent.ts'
 
 const SEEDS = ['seed-1', 'seed-2']
 const OTHERS = ['web-1', 'web-2']

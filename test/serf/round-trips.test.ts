@@ -1,9 +1,9 @@
 /** Network coordinates between a member and Serf agents. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { eventually } from '../helpers/eventually.ts'
-import { joinAgents, lightMember, twoAgents } from '../helpers/processes/pool.ts'
-import { withoutSerf } from '../helpers/processes/serf-agent.ts'
+import { eventually } from '../support/eventually.ts'
+import { joinAgents, lightMember, twoAgents } from '../support/processes/pool.ts'
+import { withoutSerf } from '../support/processes/serf-agent.ts'
 
 test('estimates round-trip times as Serf agents do', { skip: withoutSerf }, async (t) => {
   const agents = await twoAgents(t)

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict'
 import { createSocket } from 'node:dgram'
 import { describe, type TestContext, test } from 'node:test'
 import type { Cluster } from 'folkmoot'
-import { dead } from '../helpers/actors/gossip-alone.ts'
-import { eventually } from '../helpers/eventually.ts'
+import { dead } from '../support/actors/gossip-alone.ts'
+import { eventually } from '../support/eventually.ts'
 import {
   addressOf,
   joinAgents,
@@ -12,9 +12,9 @@ import {
   REPEATING,
   twoAgents,
   WITH_SERF,
-} from '../helpers/processes/pool.ts'
-import { SerfAgent } from '../helpers/processes/serf-agent.ts'
-import { comingsAndGoings, gossipEnded, reportedAsLeft } from '../helpers/successors.ts'
+} from '../support/processes/pool.ts'
+import { SerfAgent } from '../support/processes/serf-agent.ts'
+import { comingsAndGoings, gossipEnded, reportedAsLeft } from '../support/successors.ts'
 
 function isListedAt(observer: Cluster, address: string): Promise<true> {
   return eventually(`web at ${address}`, () => {

@@ -1,8 +1,8 @@
 /** Several processes of a host that have one member. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { eventually } from '../helpers/eventually.ts'
-import { SharingProcess, shareFolder } from '../helpers/processes/sharing-process.ts'
+import { eventually } from '../support/eventually.ts'
+import { SharingProcess, shareFolder } from '../support/processes/sharing-process.ts'
 
 test('processes that start at once have one member, and each can use the whole API', async (t) => {
   const share = shareFolder(t)

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Cluster } from 'folkmoot'
-import { addressOf, LOAD_TOLERANT } from '../helpers/local.ts'
-import { startMember } from '../helpers/members.ts'
-import { shareFolder } from '../helpers/processes/sharing-process.ts'
+import { addressOf, LOAD_TOLERANT } from '../support/local.ts'
+import { startMember } from '../support/members.ts'
+import { shareFolder } from '../support/processes/sharing-process.ts'
 
 test('calls of all processes get their own results across the wrap', { timeout: 120_000 }, async (t) => {
   const peer = await startMember(t, { ...LOAD_TOLERANT, nodeName: 'peer' })

@@ -5,9 +5,9 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Cluster } from 'folkmoot'
-import { eventually } from '../helpers/eventually.ts'
-import { folderOf, LOAD_TOLERANT } from '../helpers/local.ts'
-import { SharingProcess, shareFolder } from '../helpers/processes/sharing-process.ts'
+import { eventually } from '../support/eventually.ts'
+import { folderOf, LOAD_TOLERANT } from '../support/local.ts'
+import { SharingProcess, shareFolder } from '../support/processes/sharing-process.ts'
 
 /** Longer than a drain took before it waited for main threads. */
 const BLOCKED_MS = 1_500

@@ -8,14 +8,14 @@ import { connect } from 'node:net'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { Cluster, type ClusterOptions } from 'folkmoot'
-import { eventually } from '../helpers/eventually.ts'
+import { eventually } from '../support/eventually.ts'
 import {
   joinedProcesses,
   peerAndShare,
   type Scope,
   SharingProcess,
   shareFolder,
-} from '../helpers/processes/sharing-process.ts'
+} from '../support/processes/sharing-process.ts'
 
 function optionsFor(t: Scope): ClusterOptions & { share: string } {
   return { share: shareFolder(t), nodeName: 'web', bind: '127.0.0.1:0' }

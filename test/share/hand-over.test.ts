@@ -3,15 +3,15 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { eventually } from '../helpers/eventually.ts'
-import { folderOf } from '../helpers/local.ts'
+import { eventually } from '../support/eventually.ts'
+import { folderOf } from '../support/local.ts'
 import {
   assertEventsDelivered,
   hostAmong,
   joinedProcesses,
   peerAndShare,
   SharingProcess,
-} from '../helpers/processes/sharing-process.ts'
+} from '../support/processes/sharing-process.ts'
 
 test('every accepted event is delivered across hand-overs, and new processes are joined', async (t) => {
   const { peer, options } = await peerAndShare(t)

@@ -4,8 +4,8 @@ import { type TestContext, test } from 'node:test'
 import type { ClusterOptions } from 'folkmoot'
 import { serveAgent } from 'folkmoot/agent'
 import { connect } from 'folkmoot/client'
-import { eventually } from '../helpers/eventually.ts'
-import { addressOf, folderOf } from '../helpers/local.ts'
+import { eventually } from '../support/eventually.ts'
+import { addressOf, folderOf } from '../support/local.ts'
 import { startLocal } from './local-members.ts'
 
 /** Starts `host`, whose processes have `api: 'v1'` and `api: 'v2'`, and returns it as seeds. */

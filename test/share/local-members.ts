@@ -1,8 +1,8 @@
 /** Members in the process of the test. Several of them with one `share` stand for its processes. */
 import type { TestContext } from 'node:test'
 import type { Cluster, ClusterOptions } from 'folkmoot'
-import { startMember } from '../helpers/members.ts'
-import { freePort, freshIp } from '../helpers/networks/addresses.ts'
+import { startMember } from '../support/members.ts'
+import { freePort, freshIp } from '../support/networks/addresses.ts'
 
 /** Starts a member that no timeout declares failed, and shuts it down after the test. */
 export function startLocal(t: Pick<TestContext, 'after'>, options: ClusterOptions): Promise<Cluster> {

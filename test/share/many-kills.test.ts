@@ -4,9 +4,9 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { eventually } from '../helpers/eventually.ts'
-import { hostAmong, peerAndShare, SharingProcess } from '../helpers/processes/sharing-process.ts'
-import { IS_RELEASE } from '../helpers/scale.ts'
+import { eventually } from '../support/eventually.ts'
+import { hostAmong, peerAndShare, SharingProcess } from '../support/processes/sharing-process.ts'
+import { IS_RELEASE } from '../support/scale.ts'
 
 const KILLS = IS_RELEASE ? 50 : 10
 const PROCESSES = IS_RELEASE ? 4 : 3

@@ -4,8 +4,8 @@ import { test } from 'node:test'
 import type { Cluster } from 'folkmoot'
 import { registerMetrics } from 'folkmoot/metrics/prometheus'
 import { AggregatorRegistry, Registry } from 'prom-client'
-import { eventually } from '../helpers/eventually.ts'
-import { addressOf, folderOf } from '../helpers/local.ts'
+import { eventually } from '../support/eventually.ts'
+import { addressOf, folderOf } from '../support/local.ts'
 import { startLocal } from './local-members.ts'
 
 /** Does what the primary does with the responses of its workers. Returns the value of a sample. */

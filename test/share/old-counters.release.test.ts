@@ -20,9 +20,9 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import type { ClusterOptions } from 'folkmoot'
-import { eventually } from '../helpers/eventually.ts'
-import { addressOf, folderOf, LOAD_TOLERANT } from '../helpers/local.ts'
-import { installBuild, shareFolder } from '../helpers/processes/sharing-process.ts'
+import { eventually } from '../support/eventually.ts'
+import { addressOf, folderOf, LOAD_TOLERANT } from '../support/local.ts'
+import { installBuild, shareFolder } from '../support/processes/sharing-process.ts'
 import { freeAddress } from './local-members.ts'
 
 const OLD = 2 ** 32 - 2

@@ -5,9 +5,9 @@ import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { Cluster } from 'folkmoot'
 import { Rendezvous } from '../../workers/share/rendezvous.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { addressOf } from '../helpers/local.ts'
-import { hostAmong, SharingProcess, shareFolder } from '../helpers/processes/sharing-process.ts'
+import { eventually } from '../support/eventually.ts'
+import { addressOf } from '../support/local.ts'
+import { hostAmong, SharingProcess, shareFolder } from '../support/processes/sharing-process.ts'
 
 const OPTIONS = { nodeName: 'web', bind: '127.0.0.1:0' }
 

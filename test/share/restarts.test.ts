@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { MemberRestart } from 'folkmoot'
-import { eventually } from '../helpers/eventually.ts'
-import { addressOf, LOAD_TOLERANT } from '../helpers/local.ts'
-import { lightMember } from '../helpers/processes/pool.ts'
-import { joinedProcesses, SharingProcess, shareFolder } from '../helpers/processes/sharing-process.ts'
+import { eventually } from '../support/eventually.ts'
+import { addressOf, LOAD_TOLERANT } from '../support/local.ts'
+import { lightMember } from '../support/processes/pool.ts'
+import { joinedProcesses, SharingProcess, shareFolder } from '../support/processes/sharing-process.ts'
 
 test('a shared member has restarted when all its processes were gone, and not after a take-over', async (t) => {
   const common = { ...LOAD_TOLERANT, bind: '127.0.0.1:0', restartGrace: 30_000 }

@@ -22,9 +22,9 @@ import {
   typed,
 } from 'folkmoot'
 import { INTERNALS } from '../../src/cluster/internals.ts'
-import { checkout } from '../helpers/checkout.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { addressOf } from '../helpers/local.ts'
+import { checkout } from '../support/checkout.ts'
+import { eventually } from '../support/eventually.ts'
+import { addressOf } from '../support/local.ts'
 import {
   aloneScene,
   endingScene,
@@ -40,7 +40,7 @@ import {
 import { freeAddress, startLocal } from './local-members.ts'
 
 const [KEY, OTHER_KEY] = [1, 2].map((byte) => Buffer.alloc(32, byte).toString('base64'))
-const HANDLERS = join(import.meta.dirname, '../helpers/programs/handlers.js')
+const HANDLERS = join(import.meta.dirname, '../support/programs/handlers.js')
 /** No test waits for it: queries end with their last response. */
 const QUERY_TIMEOUT_MS = 60_000
 

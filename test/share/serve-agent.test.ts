@@ -9,9 +9,9 @@ import { type TestContext, test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
 import { serveAgent } from 'folkmoot/agent'
 import { type Client, type ClientOptions, connect } from 'folkmoot/client'
-import { eventually } from '../helpers/eventually.ts'
-import { folderOf } from '../helpers/local.ts'
-import { SharingProcess } from '../helpers/processes/sharing-process.ts'
+import { eventually } from '../support/eventually.ts'
+import { folderOf } from '../support/local.ts'
+import { SharingProcess } from '../support/processes/sharing-process.ts'
 import { freeAddress, startLocal } from './local-members.ts'
 
 const BIND_FAILED = { code: 'ERR_BIND_FAILED' }

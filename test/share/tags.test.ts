@@ -4,8 +4,8 @@ import { type TestContext, test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
 import { Cluster, type ClusterOptions } from 'folkmoot'
 import { INTERNALS } from '../../src/cluster/internals.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { peerAndShare, SharingProcess, shareFolder } from '../helpers/processes/sharing-process.ts'
+import { eventually } from '../support/eventually.ts'
+import { peerAndShare, SharingProcess, shareFolder } from '../support/processes/sharing-process.ts'
 
 test('processes with a port each can be found, and go from the tags when they end', async (t) => {
   const { peer: other, options } = await peerAndShare(t)

@@ -1,9 +1,9 @@
 /** Another process continues the member when the one that runs it ends. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { eventually } from '../helpers/eventually.ts'
-import { LOAD_TOLERANT } from '../helpers/local.ts'
-import { hostAmong, type Scope, SharingProcess, shareFolder } from '../helpers/processes/sharing-process.ts'
+import { eventually } from '../support/eventually.ts'
+import { LOAD_TOLERANT } from '../support/local.ts'
+import { hostAmong, type Scope, SharingProcess, shareFolder } from '../support/processes/sharing-process.ts'
 
 const PEER = { ...LOAD_TOLERANT, threads: 'none' } as const
 

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict'
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { eventually } from '../helpers/eventually.ts'
-import { folderOf } from '../helpers/local.ts'
+import { eventually } from '../support/eventually.ts'
+import { folderOf } from '../support/local.ts'
 import {
   assertEventsDelivered,
   hostAmong,
@@ -12,8 +12,8 @@ import {
   joinedProcesses,
   peerAndShare,
   SharingProcess,
-} from '../helpers/processes/sharing-process.ts'
-import { releasedFolder, withoutReleased } from '../helpers/released.ts'
+} from '../support/processes/sharing-process.ts'
+import { releasedFolder, withoutReleased } from '../support/released.ts'
 
 const KEYS = ['a', 'b'].map((letter) => Buffer.alloc(32, letter).toString('base64'))
 

@@ -7,7 +7,7 @@ import { type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Cluster, InvalidArgument, InvalidOption } from 'folkmoot'
 import { type SimulationOptions, SimulationTimeout, simulate } from 'folkmoot/simulator'
-import { textOf } from '../harness/text.ts'
+import { textOf } from '../support/text.ts'
 
 async function simulation(t: TestContext, options: SimulationOptions = {}) {
   const sim = await simulate(options)

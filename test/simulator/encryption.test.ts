@@ -7,7 +7,7 @@ import { test } from 'node:test'
 import type { Actor } from '../../src/mail/actor.ts'
 import type { ToGossip } from '../../src/mail/mail.ts'
 import { CALM } from '../../src/simulator/network.ts'
-import { World } from '../harness/simulated/simulator.ts'
+import { World } from '../support/simulated/simulator.ts'
 
 const MINUTE = 60_000
 const keyOf = (number: number) => new Uint8Array(32).fill(number)

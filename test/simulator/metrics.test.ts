@@ -7,7 +7,7 @@ import { test } from 'node:test'
 import { type Metric, metricsOf } from '../../src/metrics/metrics.ts'
 import type { Report } from '../../src/util/counters.ts'
 import { helpOf } from '../../src/util/metric-names.ts'
-import { type SimulatedNode, World } from '../harness/simulated/simulator.ts'
+import { type SimulatedNode, World } from '../support/simulated/simulator.ts'
 
 const SECOND = 1_000
 const LABEL = 'blue'

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SETTLE_MS, sendState, stateOf } from '../../src/simulator/preformed-pool.ts'
-import { type SimulatedNode, World } from '../harness/simulated/simulator.ts'
+import { type SimulatedNode, World } from '../support/simulated/simulator.ts'
 
 const MEMBERS = 512
 const FEW = 128

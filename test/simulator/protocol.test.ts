@@ -5,8 +5,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { suspicionMin } from '../../src/gossip/table/protocol-rules.ts'
-import { type SimulatedNode, World } from '../harness/simulated/simulator.ts'
-import { IS_RELEASE } from '../helpers/scale.ts'
+import { IS_RELEASE } from '../support/scale.ts'
+import { type SimulatedNode, World } from '../support/simulated/simulator.ts'
 
 const LAN = { probeInterval: 1_000, suspicionMult: 4, suspicionMaxTimeoutMult: 6 }
 const MINUTE = 60_000

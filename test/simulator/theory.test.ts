@@ -5,11 +5,11 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { detection } from '../harness/simulated/detection.ts'
-import { CONFIGURATIONS, type Configuration, interval } from '../harness/simulated/lifeguard.ts'
-import { Meter, restingPool } from '../harness/simulated/pool.ts'
-import { assertWithinFormulas, spread } from '../harness/simulated/spread.ts'
-import { IS_RELEASE, SCALE, scaled } from '../helpers/scale.ts'
+import { IS_RELEASE, SCALE, scaled } from '../support/scale.ts'
+import { detection } from '../support/simulated/detection.ts'
+import { CONFIGURATIONS, type Configuration, interval } from '../support/simulated/lifeguard.ts'
+import { Meter, restingPool } from '../support/simulated/pool.ts'
+import { assertWithinFormulas, spread } from '../support/simulated/spread.ts'
 
 const LARGE_CLUSTERS = [1_000, 10_000].filter((members) => members <= 100 * SCALE)
 

@@ -1,5 +1,5 @@
 /** The kinds of runs that find planted bugs. */
-import { CALM, chaos, play, type Scenario, ScenarioFailed, World } from '../harness/simulated/simulator.ts'
+import { CALM, chaos, play, type Scenario, ScenarioFailed, World } from '../support/simulated/simulator.ts'
 import { ON_BAD_NETWORK, playBurst, WHOLE } from './events/event-bursts.ts'
 import { LeadBroken, runLead } from './leaders/run.ts'
 import { runLinks } from './links/run.ts'

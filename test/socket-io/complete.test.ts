@@ -7,8 +7,8 @@ import { once } from 'node:events'
 import { type TestContext, test } from 'node:test'
 import { MemoryNetwork } from 'folkmoot'
 import type { Server } from 'socket.io'
-import { eventually } from '../helpers/eventually.ts'
-import { scaled } from '../helpers/scale.ts'
+import { eventually } from '../support/eventually.ts'
+import { scaled } from '../support/scale.ts'
 import { Deployment, serverCount, TIMEOUT_MS, users } from './local-servers.ts'
 
 /** Members on a network in which `cut` loses all traffic of an address, and `blocked` only its streams. */

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import type { Server } from 'socket.io'
 import { blocksOf } from '../docs/pages.ts'
-import { eventually } from '../helpers/eventually.ts'
+import { eventually } from '../support/eventually.ts'
 import { Deployment, TIMEOUT_MS, withoutRedis } from './local-servers.ts'
 
 async function migrating(deployment: Deployment) {

@@ -1,7 +1,7 @@
 /** Bursts, large responses and unusual values. Where the Redis adapter passes, it runs as the control. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { eventually } from '../helpers/eventually.ts'
+import { eventually } from '../support/eventually.ts'
 import { Deployment, nested, serverCount, TIMEOUT_MS, users, withoutRedis } from './local-servers.ts'
 import { v8Parser } from './v8-parser.ts'
 

@@ -7,9 +7,9 @@ import { test } from 'node:test'
 import { io } from 'socket.io-client'
 import ts from 'typescript'
 import { blocksOf, root } from '../docs/pages.ts'
-import { kill, killAtExit } from '../harness/processes/child-process.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { addressOf } from '../helpers/local.ts'
+import { eventually } from '../support/eventually.ts'
+import { addressOf } from '../support/local.ts'
+import { kill, killAtExit } from '../support/processes/child-process.ts'
 import { Deployment } from './local-servers.ts'
 
 test('serves gateways on two paths, and leaves and exits on SIGTERM', {

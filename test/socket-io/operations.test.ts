@@ -1,8 +1,8 @@
 /** Each operation of the adapter, with Socket.IO servers in three processes and real clients. */
 import assert from 'node:assert/strict'
 import { after, before, type TestContext, test } from 'node:test'
-import { eventually } from '../helpers/eventually.ts'
-import type { Target } from '../helpers/programs/socket-io-server.ts'
+import { eventually } from '../support/eventually.ts'
+import type { Target } from '../support/programs/socket-io-server.ts'
 import { connect, startServer, type TestServer, usersSeenBy } from './servers.ts'
 
 const servers: TestServer[] = []

@@ -5,9 +5,9 @@ import { test } from 'node:test'
 import type { Cluster } from 'folkmoot'
 import { type AdapterOptions, createAdapter } from 'folkmoot/socket.io'
 import { Server } from 'socket.io'
-import { eventually } from '../helpers/eventually.ts'
-import { addressOf } from '../helpers/local.ts'
-import { tolerantMember } from '../helpers/members.ts'
+import { eventually } from '../support/eventually.ts'
+import { addressOf } from '../support/local.ts'
+import { tolerantMember } from '../support/members.ts'
 import { Deployment, serverCount, TIMEOUT_MS, users } from './local-servers.ts'
 
 const INVALID = { code: 'ERR_INVALID_ARGUMENT' }

@@ -3,14 +3,14 @@ import { fork } from 'node:child_process'
 import { join } from 'node:path'
 import type { ClusterOptions } from 'folkmoot'
 import { io } from 'socket.io-client'
-import { Calls, kill, killAtExit } from '../harness/processes/child-process.ts'
-import type { Scope } from '../harness/processes/namespaces.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { DETECTING } from '../helpers/local.ts'
-import { freshIp } from '../helpers/networks/addresses.ts'
-import type { AdapterChoice, SocketIoFunctions } from '../helpers/programs/socket-io-server.ts'
+import { eventually } from '../support/eventually.ts'
+import { DETECTING } from '../support/local.ts'
+import { freshIp } from '../support/networks/addresses.ts'
+import { Calls, kill, killAtExit } from '../support/processes/child-process.ts'
+import type { Scope } from '../support/processes/namespaces.ts'
+import type { AdapterChoice, SocketIoFunctions } from '../support/programs/socket-io-server.ts'
 
-const PROGRAM = join(import.meta.dirname, '../helpers/programs/socket-io-server.js')
+const PROGRAM = join(import.meta.dirname, '../support/programs/socket-io-server.js')
 
 export async function startServer(t: Scope, options: ClusterOptions, adapterOptions: AdapterChoice = {}) {
   const child = fork(PROGRAM, [], { serialization: 'advanced' })

@@ -1,7 +1,7 @@
 /** JSON values cross servers unchanged. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { withoutReleased } from '../helpers/released.ts'
+import { withoutReleased } from '../support/released.ts'
 import { Deployment, TIMEOUT_MS } from './local-servers.ts'
 
 const HALF = '😀'.slice(0, 1)

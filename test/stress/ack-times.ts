@@ -1,7 +1,7 @@
 /** Pings a member from the scenario's process, and measures the times until its acks. */
 
-import { Pinger, type PingTarget } from '../harness/pinger.ts'
-import { quantile } from '../harness/report/statistics.ts'
+import { Pinger, type PingTarget } from '../support/pinger.ts'
+import { quantile } from '../support/report/statistics.ts'
 import type { StressPool } from './pool.ts'
 
 const PINGS_PER_SECOND = 50

@@ -1,8 +1,8 @@
 /** The scenario `commands`: agents of both kinds under random commands of both command lines. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { withoutSerf } from '../helpers/processes/serf-agent.ts'
-import { SEED, scaled } from '../helpers/scale.ts'
+import { withoutSerf } from '../support/processes/serf-agent.ts'
+import { SEED, scaled } from '../support/scale.ts'
 import { play } from './play.ts'
 import { isMet, lineOf } from './report.ts'
 import { scenarioOf } from './scenarios/index.ts'

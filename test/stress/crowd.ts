@@ -2,9 +2,9 @@
 import type { Socket } from 'node:dgram'
 import { makeCompound } from '../../src/wire/framing/packet.ts'
 import { MESSAGE } from '../../src/wire/message-types.ts'
-import { respondingSocket } from '../harness/fake-members.ts'
-import { alive, claim, ipv4Bytes, VERSIONS } from '../harness/messages.ts'
-import { utf8 } from '../harness/text.ts'
+import { respondingSocket } from '../support/fake-members.ts'
+import { alive, claim, ipv4Bytes, VERSIONS } from '../support/messages.ts'
+import { utf8 } from '../support/text.ts'
 
 const CLAIMS_PER_PACKET = 15
 

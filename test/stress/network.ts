@@ -4,8 +4,8 @@
  * reaches all members whatever the firewall drops.
  */
 import { spawnSync } from 'node:child_process'
-import { freshIp } from '../helpers/networks/addresses.ts'
-import { type FirewallRule, type Machine, nftRules } from '../helpers/networks/virtual-network.ts'
+import { freshIp } from '../support/networks/addresses.ts'
+import { type FirewallRule, type Machine, nftRules } from '../support/networks/virtual-network.ts'
 
 /** Machines that were made beforehand. */
 export interface Prepared {

@@ -8,12 +8,12 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { ClusterOptions } from 'folkmoot'
 import type { RpcClient } from '../../src/agent/rpc/client.ts'
 import { dialAgent } from '../../src/cli/connect.ts'
-import { isRunning, kill, killAtExit, wallClock } from '../harness/processes/child-process.ts'
-import { MemberHost } from '../harness/processes/member-host.ts'
-import type { KeyStep, News } from '../harness/processes/member-program.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { inNamespace, type Machine } from '../helpers/networks/virtual-network.ts'
-import { FOLKMOOT_CLI } from '../helpers/processes/serf-agent.ts'
+import { eventually } from '../support/eventually.ts'
+import { inNamespace, type Machine } from '../support/networks/virtual-network.ts'
+import { isRunning, kill, killAtExit, wallClock } from '../support/processes/child-process.ts'
+import { MemberHost } from '../support/processes/member-host.ts'
+import type { KeyStep, News } from '../support/processes/member-program.ts'
+import { FOLKMOOT_CLI } from '../support/processes/serf-agent.ts'
 import type { MemberKind, RunRecord } from './record.ts'
 
 /** Settings that both kinds have. */
@@ -59,7 +59,7 @@ export const EVENT = 's-'
  * This hook runs in every thread of a Folkmoot process. On SIGUSR2 it collects garbage and reports
  * the remaining memory.
  */
-const HOOK = new URL('../helpers/processes/thread-memory-hook.js', import.meta.url).href
+const HOOK = new URL('../support/processes/thread-memory-hook.js', import.meta.url).href
 const FLAGS = ['--expose-gc', '--import', HOOK]
 
 /** The name under which the record keeps what a member receives. It differs after each restart. */

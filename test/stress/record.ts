@@ -3,7 +3,7 @@
  * faults. Scenarios write it, and `verdicts.ts` alone judges it. Instants come from many processes,
  * so they are those of `wallClock()`.
  */
-import { wallClock } from '../harness/processes/child-process.ts'
+import { wallClock } from '../support/processes/child-process.ts'
 
 export type MemberKind = 'folkmoot' | 'serf'
 

@@ -2,7 +2,7 @@
  * The result of a scenario: its verdicts, one line for the terminal, and a page in the format of
  * the benchmark report.
  */
-import type { Plot, Result } from '../harness/report/report.ts'
+import type { Plot, Result } from '../support/report/report.ts'
 import type { Scenario } from './pool.ts'
 import type { MemorySample, MemorySeries, RunRecord, Trace } from './record.ts'
 import { type Verdict, verdictsOf } from './verdicts.ts'

@@ -5,7 +5,7 @@
 import { loadavg } from 'node:os'
 import { join } from 'node:path'
 import { SeededRandom } from '../../src/util/random.ts'
-import { writeThreadMemoryTo } from '../helpers/processes/thread-memory.ts'
+import { writeThreadMemoryTo } from '../support/processes/thread-memory.ts'
 import { Machines, type Prepared } from './network.ts'
 import { StressPool } from './pool.ts'
 import { type ScenarioResult, scenarioResult } from './report.ts'

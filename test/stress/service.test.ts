@@ -1,8 +1,8 @@
 /** One round of the scenario `service` on loopback. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { checkout } from '../helpers/checkout.ts'
-import { IS_CI, SEED } from '../helpers/scale.ts'
+import { checkout } from '../support/checkout.ts'
+import { IS_CI, SEED } from '../support/scale.ts'
 import { play } from './play.ts'
 import { isMet, lineOf } from './report.ts'
 import { scenarioOf } from './scenarios/index.ts'

@@ -4,9 +4,9 @@
  */
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import { wallClock } from '../harness/processes/child-process.ts'
-import { page } from '../harness/report/html.ts'
-import { growthOf } from '../harness/report/statistics.ts'
+import { wallClock } from '../support/processes/child-process.ts'
+import { page } from '../support/report/html.ts'
+import { growthOf } from '../support/report/statistics.ts'
 import { type MemorySeries, RunRecord } from './record.ts'
 import { isMet, lineOf, resultOf, rulesOf, scenarioResult, summaryOf } from './report.ts'
 import { SCENARIOS } from './scenarios/index.ts'

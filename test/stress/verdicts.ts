@@ -2,7 +2,7 @@
  * Judges the record of a stress run. Each verdict states the result in one line, and names the
  * members that broke the rule.
  */
-import { formatNumber, growthOf } from '../harness/report/statistics.ts'
+import { formatNumber, growthOf } from '../support/report/statistics.ts'
 import { type Check, deliveriesTo, type MemorySample, type MemorySeries, type RunRecord } from './record.ts'
 
 export interface Verdict {

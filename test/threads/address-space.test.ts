@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
-import { modulePath } from '../helpers/checkout.ts'
+import { modulePath } from '../support/checkout.ts'
 
 const skip = process.platform !== 'linux' && 'needs /proc'
 const ROOM_KIB = 768 * 1024

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import timers from 'node:timers'
-import { eventually } from '../helpers/eventually.ts'
-import { addressOf, LOAD_TOLERANT } from '../helpers/local.ts'
+import { eventually } from '../support/eventually.ts'
+import { addressOf, LOAD_TOLERANT } from '../support/local.ts'
 
 /** Longer than a flush lingers, so that mail between the actors still waits at the shutdown. */
 const LATE_MS = 350

@@ -1,6 +1,6 @@
 /** Starts a member and two handlers in threads of their own, and prints their responses. */
 import { Cluster } from 'folkmoot'
-import { LOAD_TOLERANT } from '../helpers/local.ts'
+import { LOAD_TOLERANT } from '../support/local.ts'
 
 const cluster = await Cluster.create({ ...LOAD_TOLERANT, nodeName: 'limited', bind: '127.0.0.1:0' })
 const module = new URL('../messaging/thread-handlers.js', import.meta.url)

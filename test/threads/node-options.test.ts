@@ -11,8 +11,8 @@ import { type TestContext, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import { keptOptions, wordsOf } from '../../workers/main-thread/node-options.ts'
-import { modulePath } from '../helpers/checkout.ts'
-import { folderOf } from '../helpers/local.ts'
+import { modulePath } from '../support/checkout.ts'
+import { folderOf } from '../support/local.ts'
 
 const library = pathToFileURL(modulePath('src/index.ts'))
 

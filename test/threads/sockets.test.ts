@@ -7,7 +7,7 @@ import { TcpConnections } from '../../workers/network/tcp-connections.ts'
 import { TcpPings } from '../../workers/network/tcp-pings.ts'
 import { MAX_INBOUND_CONNECTIONS, TcpServer } from '../../workers/network/tcp-server.ts'
 import { Udp } from '../../workers/network/udp.ts'
-import { eventually } from '../helpers/eventually.ts'
+import { eventually } from '../support/eventually.ts'
 
 const until = (holds: () => boolean, within = 20_000) =>
   eventually('what is waited for', holds, { within, every: 5 })

@@ -4,9 +4,9 @@ import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { Cluster, type ThreadName } from '../../src/index.ts'
-import { modulePath } from '../helpers/checkout.ts'
-import { folderOf } from '../helpers/local.ts'
-import { startMember } from '../helpers/members.ts'
+import { modulePath } from '../support/checkout.ts'
+import { folderOf } from '../support/local.ts'
+import { startMember } from '../support/members.ts'
 
 const original = (name: ThreadName) => pathToFileURL(modulePath(`workers/${name}.ts`))
 

@@ -4,9 +4,9 @@ import { once } from 'node:events'
 import { test } from 'node:test'
 import { LAN } from '../../src/options/defaults.ts'
 import { dropsIn, kernelDrops } from '../../workers/runtime/kernel-drops.ts'
-import { eventually } from '../helpers/eventually.ts'
-import { startMember } from '../helpers/members.ts'
-import { freePort, freshIp } from '../helpers/networks/addresses.ts'
+import { eventually } from '../support/eventually.ts'
+import { startMember } from '../support/members.ts'
+import { freePort, freshIp } from '../support/networks/addresses.ts'
 
 const isLinux = process.platform === 'linux'
 

@@ -23,8 +23,8 @@ import { Patterns } from '../../src/wire/filters/tag-filters.ts'
 import { compress } from '../../src/wire/framing/lzw.ts'
 import { wrapCompressed, writePacket } from '../../src/wire/framing/packet.ts'
 import { encodeTags } from '../../src/wire/tags.ts'
-import { utf8 } from '../harness/text.ts'
-import { SEED } from '../helpers/scale.ts'
+import { SEED } from '../support/scale.ts'
+import { utf8 } from '../support/text.ts'
 
 const random = new SeededRandom(SEED)
 const pick = <Item>(items: readonly Item[]): Item => items[random.below(items.length)]

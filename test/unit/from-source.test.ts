@@ -6,13 +6,13 @@ import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { checkout } from '../helpers/checkout.ts'
+import { checkout } from '../support/checkout.ts'
 
 /** What only works in compiled tests, and what to write instead. */
 const COMPILED: [pattern: RegExp, instead: string][] = [
   [/^(?!import type).* from 'folkmoot/m, 'import the source by its path'],
-  [/import\.meta\.dirname/, 'use helpers/checkout.ts'],
-  [/['"`]\.\.?\/[^'"`\n]*\.js\b/, 'use modulePath() of helpers/checkout.ts'],
+  [/import\.meta\.dirname/, 'use support/checkout.ts'],
+  [/['"`]\.\.?\/[^'"`\n]*\.js\b/, 'use modulePath() of support/checkout.ts'],
 ]
 
 function adviceFor(text: string): string[] {

@@ -7,8 +7,8 @@ import { Cluster, EventTooLarge, TagsTooLarge } from '../../src/index.ts'
 import { EventReader, STATUS } from '../../src/mail/event-records.ts'
 import { PackedMembers } from '../../src/mail/packed-members.ts'
 import { Fifo } from '../../src/util/fifo.ts'
-import { LoneDispatch } from '../helpers/actors/dispatch-alone.ts'
-import { memberRecord } from '../helpers/member-record.ts'
+import { LoneDispatch } from '../support/actors/dispatch-alone.ts'
+import { memberRecord } from '../support/member-record.ts'
 
 test('a filter that is asked again looks at no member again', () => {
   let looks = 0

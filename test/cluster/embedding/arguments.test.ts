@@ -21,16 +21,16 @@ import { presence } from 'folkmoot/presence'
 import { simulate } from 'folkmoot/simulator'
 import { createAdapter } from 'folkmoot/socket.io'
 import pg from 'pg'
-import { checkout } from '../../helpers/checkout.ts'
-import { eventually } from '../../helpers/eventually.ts'
-import { addressOf, LOAD_TOLERANT } from '../../helpers/local.ts'
-import { tolerantMember } from '../../helpers/members.ts'
-import { EtcdServer } from '../../helpers/servers/etcd-server.ts'
-import { keptLog, standIn } from '../../helpers/servers/fake-store.ts'
-import { PostgresServer, WITHOUT_POSTGRES } from '../../helpers/servers/postgres-server.ts'
-import { without } from '../../helpers/servers/programs.ts'
 import { ConsulModel } from '../../simulator/leaders/consul-model.ts'
 import { Deployment } from '../../socket-io/local-servers.ts'
+import { checkout } from '../../support/checkout.ts'
+import { eventually } from '../../support/eventually.ts'
+import { addressOf, LOAD_TOLERANT } from '../../support/local.ts'
+import { tolerantMember } from '../../support/members.ts'
+import { EtcdServer } from '../../support/servers/etcd-server.ts'
+import { keptLog, standIn } from '../../support/servers/fake-store.ts'
+import { PostgresServer, WITHOUT_POSTGRES } from '../../support/servers/postgres-server.ts'
+import { without } from '../../support/servers/programs.ts'
 
 /** Returns the value for one call. After that call, its bytes become zeros and each read of it is noted. */
 type Lend = <Value>(value: Value) => Value
@@ -70,7 +70,7 @@ type Row = (lend: Lend, t: TestContext) => Promise<unknown>
 const TAGS = { role: 'web' }
 const bytesOf = (text: string) => Buffer.from(text)
 const member = (t: TestContext, nodeName = 'one') => tolerantMember(t, { nodeName, tags: TAGS })
-const handlers = new URL('../../helpers/programs/handlers.js', import.meta.url)
+const handlers = new URL('../../support/programs/handlers.js', import.meta.url)
 /** It copies its input at once, and responds later. */
 const SLOW_SCHEMA: StandardSchema = {
   '~standard': { version: 1, vendor: 'test', validate: async (value) => ({ value: { ...Object(value) } }) },

@@ -5,12 +5,12 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { Cluster, type ClusterOptions, type Fate, MemoryNetwork, type Transport } from 'folkmoot'
-import { eventually } from '../../helpers/eventually.ts'
-import { DETECTING, LOAD_TOLERANT } from '../../helpers/local.ts'
-import { listed } from '../../helpers/processes/pool.ts'
-import { THREADS } from '../../helpers/scale.ts'
+import { eventually } from '../../support/eventually.ts'
+import { DETECTING, LOAD_TOLERANT } from '../../support/local.ts'
+import { listed } from '../../support/processes/pool.ts'
+import { THREADS } from '../../support/scale.ts'
 
-const INVERTING = new URL('../../helpers/programs/inverting-transport.js', import.meta.url).href
+const INVERTING = new URL('../../support/programs/inverting-transport.js', import.meta.url).href
 
 async function member(t: TestContext, options: ClusterOptions): Promise<Cluster> {
   const cluster = await Cluster.create({ ...LOAD_TOLERANT, ...options })

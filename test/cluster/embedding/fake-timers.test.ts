@@ -5,9 +5,9 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { type TestContext, test } from 'node:test'
 import type { Cluster, Threads } from '../../../src/index.ts'
-import { textOf } from '../../harness/text.ts'
-import { addressOf } from '../../helpers/local.ts'
-import { tolerantMember } from '../../helpers/members.ts'
+import { addressOf } from '../../support/local.ts'
+import { tolerantMember } from '../../support/members.ts'
+import { textOf } from '../../support/text.ts'
 
 async function pair(t: TestContext, threads: Threads): Promise<[Cluster, Cluster]> {
   const create = (nodeName: string) => tolerantMember(t, { nodeName, threads })

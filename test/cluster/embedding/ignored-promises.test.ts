@@ -15,9 +15,9 @@ import {
   InvalidPayload,
   typed,
 } from '../../../src/index.ts'
-import { textOf } from '../../harness/text.ts'
-import { eventually } from '../../helpers/eventually.ts'
-import { startMember } from '../../helpers/members.ts'
+import { eventually } from '../../support/eventually.ts'
+import { startMember } from '../../support/members.ts'
+import { textOf } from '../../support/text.ts'
 
 /** Options of a query whose deadline does not pass during a test, even on a busy machine. */
 const NO_DEADLINE = { timeout: 120_000 }

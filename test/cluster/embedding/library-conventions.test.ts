@@ -11,9 +11,9 @@ import { runInNewContext } from 'node:vm'
 import { z } from 'zod'
 import { Cluster, type ClusterOptions, InvalidArgument, typed } from '../../../src/index.ts'
 import { mainThread } from '../../../workers/main-thread/main-thread.ts'
-import { eventually } from '../../helpers/eventually.ts'
-import { addressOf, folderOf, LOAD_TOLERANT } from '../../helpers/local.ts'
-import { tolerantMember } from '../../helpers/members.ts'
+import { eventually } from '../../support/eventually.ts'
+import { addressOf, folderOf, LOAD_TOLERANT } from '../../support/local.ts'
+import { tolerantMember } from '../../support/members.ts'
 
 for (const threads of ['one', 'none'] as const)
   test(`names the line of the program in each error (threads: ${threads})`, async (t) => {

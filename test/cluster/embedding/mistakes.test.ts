@@ -12,8 +12,8 @@ import { Cluster } from 'folkmoot'
 import * as opentelemetry from 'folkmoot/metrics/opentelemetry'
 import * as prometheus from 'folkmoot/metrics/prometheus'
 import { simulate } from 'folkmoot/simulator'
-import { programFolder } from '../../helpers/local.ts'
-import { tolerantMember } from '../../helpers/members.ts'
+import { programFolder } from '../../support/local.ts'
+import { tolerantMember } from '../../support/members.ts'
 
 const code = 'ERR_INVALID_ARGUMENT'
 

@@ -5,9 +5,9 @@ import { test } from 'node:test'
 import type { Cluster } from 'folkmoot'
 import { serveAgent } from 'folkmoot/agent'
 import { type Client, connect } from 'folkmoot/client'
-import { addressOf } from '../../helpers/local.ts'
-import { tolerantMember } from '../../helpers/members.ts'
 import { PATIENT } from '../../messaging/members.ts'
+import { addressOf } from '../../support/local.ts'
+import { tolerantMember } from '../../support/members.ts'
 
 type Call = (signal: AbortSignal) => Promise<unknown>
 

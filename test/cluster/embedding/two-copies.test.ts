@@ -14,9 +14,9 @@ import { registerMetrics } from 'folkmoot/metrics/prometheus'
 import { createAdapter } from 'folkmoot/socket.io'
 import { Registry } from 'prom-client'
 import { z } from 'zod'
-import { checkout } from '../../helpers/checkout.ts'
-import { folderOf, LOAD_TOLERANT } from '../../helpers/local.ts'
-import { releasedFolder, withoutReleased } from '../../helpers/released.ts'
+import { checkout } from '../../support/checkout.ts'
+import { folderOf, LOAD_TOLERANT } from '../../support/local.ts'
+import { releasedFolder, withoutReleased } from '../../support/released.ts'
 
 async function memberOf(t: TestContext, entry: string, warnings: string[] = []): Promise<Cluster> {
   const other: { Cluster: typeof Cluster } = await import(pathToFileURL(entry).href)

@@ -3,8 +3,8 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { Cluster, type ClusterOptions } from 'folkmoot'
-import { eventually } from '../../helpers/eventually.ts'
-import { addressOf, folderOf } from '../../helpers/local.ts'
+import { eventually } from '../../support/eventually.ts'
+import { addressOf, folderOf } from '../../support/local.ts'
 
 async function start(t: TestContext, options: ClusterOptions = {}): Promise<Cluster> {
   const cluster = await Cluster.create({ nodeName: 'one', bind: '127.0.0.1:0', threads: 'none', ...options })

@@ -1,8 +1,8 @@
 /** User events of real processes, judged by `EventRule`: what depends on threads and the event loop. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { JudgedProcesses } from '../../helpers/judged-processes.ts'
-import { freshIp } from '../../helpers/networks/addresses.ts'
+import { JudgedProcesses } from '../../support/judged-processes.ts'
+import { freshIp } from '../../support/networks/addresses.ts'
 
 test('delivers the events that a process sends right after create() and right before shutdown()', async (t) => {
   const cluster = new JudgedProcesses(t)

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { eventually } from '../../helpers/eventually.ts'
-import { tolerantMember } from '../../helpers/members.ts'
+import { eventually } from '../../support/eventually.ts'
+import { tolerantMember } from '../../support/members.ts'
 
 const EVENTS = 5_000
 

@@ -14,12 +14,12 @@ import {
   HandlerTimeout,
   InvalidArgument,
 } from '../../../src/index.ts'
-import { textOf } from '../../harness/text.ts'
-import { eventually } from '../../helpers/eventually.ts'
-import { startMember } from '../../helpers/members.ts'
-import { THREADS } from '../../helpers/scale.ts'
+import { eventually } from '../../support/eventually.ts'
+import { startMember } from '../../support/members.ts'
+import { THREADS } from '../../support/scale.ts'
+import { textOf } from '../../support/text.ts'
 
-const MODULE = new URL('../../helpers/programs/handlers.js', import.meta.url)
+const MODULE = new URL('../../support/programs/handlers.js', import.meta.url)
 
 const lone = (t: TestContext, options: ClusterOptions = {}) =>
   startMember(t, { nodeName: 'lone', threads: 'one', ...options })

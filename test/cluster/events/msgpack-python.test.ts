@@ -7,7 +7,7 @@ import { spawnSync } from 'node:child_process'
 import { test } from 'node:test'
 import { msgpack } from 'folkmoot/msgpack'
 import { codecChange } from '../../../src/typed/codec-changes.ts'
-import fc from '../../helpers/fast-check.ts'
+import fc from '../../support/fast-check.ts'
 
 /**
  * Reads a value from each line, writes it again, and prints how Python sees it, so that a

@@ -3,10 +3,10 @@ import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { type TestContext, test } from 'node:test'
 import { type Cluster, type ClusterOptions, PacketTooLarge } from 'folkmoot'
-import { eventually } from '../../helpers/eventually.ts'
-import { freshIp } from '../../helpers/networks/addresses.ts'
-import { listed, threadedMember } from '../../helpers/processes/pool.ts'
-import { WireTap } from '../../helpers/processes/wire-tap.ts'
+import { eventually } from '../../support/eventually.ts'
+import { freshIp } from '../../support/networks/addresses.ts'
+import { listed, threadedMember } from '../../support/processes/pool.ts'
+import { WireTap } from '../../support/processes/wire-tap.ts'
 
 /** A member behind a tap that records all that is sent to it. */
 async function tapped(t: TestContext, options: ClusterOptions): Promise<[Cluster, WireTap]> {

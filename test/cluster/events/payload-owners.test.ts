@@ -5,10 +5,10 @@ import { type TestContext, test } from 'node:test'
 import type { Cluster, Threads } from 'folkmoot'
 import { serveAgent } from 'folkmoot/agent'
 import { type Client, connect } from 'folkmoot/client'
-import { utf8 } from '../../harness/text.ts'
-import { eventually } from '../../helpers/eventually.ts'
-import { tolerantMember } from '../../helpers/members.ts'
 import { PATIENT } from '../../messaging/members.ts'
+import { eventually } from '../../support/eventually.ts'
+import { tolerantMember } from '../../support/members.ts'
+import { utf8 } from '../../support/text.ts'
 
 const TEXTS = ['first', '', 'second', '', 'x'.repeat(300)]
 

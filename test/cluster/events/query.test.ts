@@ -16,10 +16,10 @@ import {
   RelayTooLarge,
   ResponseTooLarge,
 } from '../../../src/index.ts'
-import { textOf } from '../../harness/text.ts'
-import { eventually } from '../../helpers/eventually.ts'
-import { tolerantMember } from '../../helpers/members.ts'
-import { THREADS } from '../../helpers/scale.ts'
+import { eventually } from '../../support/eventually.ts'
+import { tolerantMember } from '../../support/members.ts'
+import { THREADS } from '../../support/scale.ts'
+import { textOf } from '../../support/text.ts'
 
 async function all<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
   const read: Item[] = []

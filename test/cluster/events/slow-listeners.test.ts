@@ -10,9 +10,9 @@ import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { SnapshotContent } from '../../../src/dispatch/files/snapshot-format.ts'
 import type { ClusterOptions } from '../../../src/index.ts'
-import { addressOf, DETECTING, folderOf } from '../../helpers/local.ts'
-import { until } from '../../helpers/malformed-input.ts'
-import { tolerantMember } from '../../helpers/members.ts'
+import { addressOf, DETECTING, folderOf } from '../../support/local.ts'
+import { until } from '../../support/malformed-input.ts'
+import { tolerantMember } from '../../support/members.ts'
 
 const EVENTS = 10_000
 const KILLED_AFTER = 500
@@ -87,7 +87,7 @@ test('delivers no event twice after kill -9 and a restart', async (t) => {
   const folder = folderOf(t)
   const [snapshot, received] = [join(folder, 'snapshot'), join(folder, 'heard')]
   const first = await start(t, { nodeName: 'first', threads: 'one' })
-  const script = join(import.meta.dirname, '..', '..', 'helpers', 'programs', 'restarting.js')
+  const script = join(import.meta.dirname, '..', '..', 'support', 'programs', 'restarting.js')
   const run = async (): Promise<ChildProcess> => {
     const child = spawn(process.execPath, [script, '127.0.0.1:0', snapshot, received, addressOf(first)], {
       stdio: ['ignore', 'pipe', 'inherit'],

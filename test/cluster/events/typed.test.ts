@@ -20,9 +20,9 @@ import {
   typed,
 } from '../../../src/index.ts'
 import { withMethods } from '../../../src/mail/payload.ts'
-import { textOf, utf8 } from '../../harness/text.ts'
-import fc from '../../helpers/fast-check.ts'
-import { startMember, tolerantMember } from '../../helpers/members.ts'
+import fc from '../../support/fast-check.ts'
+import { startMember, tolerantMember } from '../../support/members.ts'
+import { textOf, utf8 } from '../../support/text.ts'
 
 /** Compiles only for equal types. */
 type Same<One, Other> =

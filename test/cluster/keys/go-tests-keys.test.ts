@@ -7,9 +7,9 @@ import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { type Cluster, type ClusterOptions, KeyOperationFailed } from '../../../src/index.ts'
-import { eventually } from '../../helpers/eventually.ts'
-import { addressOf, folderOf } from '../../helpers/local.ts'
-import { tolerantMember } from '../../helpers/members.ts'
+import { eventually } from '../../support/eventually.ts'
+import { addressOf, folderOf } from '../../support/local.ts'
+import { tolerantMember } from '../../support/members.ts'
 
 const [OLD, NEW, EXTRA] = [1, 2, 3].map((byte) => Buffer.alloc(32, byte).toString('base64'))
 

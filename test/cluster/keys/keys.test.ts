@@ -7,11 +7,11 @@ import { randomBytes } from 'node:crypto'
 import { type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Cluster, ClusterOptions, LocalKeys, Threads } from 'folkmoot'
-import { eventually } from '../../helpers/eventually.ts'
-import { plant } from '../../helpers/faults/faults.ts'
-import { addressOf } from '../../helpers/local.ts'
-import { tolerantMember } from '../../helpers/members.ts'
-import { freshIp } from '../../helpers/networks/addresses.ts'
+import { eventually } from '../../support/eventually.ts'
+import { plant } from '../../support/faults/faults.ts'
+import { addressOf } from '../../support/local.ts'
+import { tolerantMember } from '../../support/members.ts'
+import { freshIp } from '../../support/networks/addresses.ts'
 
 const key = () => randomBytes(32).toString('base64')
 const THREADS: Threads[] = ['none', 'one', 'per-actor', 'none', 'one']

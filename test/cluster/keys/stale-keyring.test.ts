@@ -8,9 +8,9 @@ import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { type ClusterOptions, isFolkmootError } from '../../../src/index.ts'
 import { fingerprint } from '../../../src/wire/framing/keyring.ts'
-import { eventually } from '../../helpers/eventually.ts'
-import { addressOf, DETECTING, folderOf } from '../../helpers/local.ts'
-import { startMember } from '../../helpers/members.ts'
+import { eventually } from '../../support/eventually.ts'
+import { addressOf, DETECTING, folderOf } from '../../support/local.ts'
+import { startMember } from '../../support/members.ts'
 
 const [OLD, NEW] = [1, 2].map((byte) => Buffer.alloc(32, byte))
 const text = (key: Uint8Array): string => Buffer.from(key).toString('base64')

@@ -9,10 +9,10 @@ import { describe, type TestContext, test } from 'node:test'
 import type { Cluster, ClusterEvent, ClusterOptions } from 'folkmoot'
 import type { ActorName } from '../../../src/errors/errors.ts'
 import { ActorExited } from '../../../src/errors/errors.ts'
-import { textOf } from '../../harness/text.ts'
-import { eventually } from '../../helpers/eventually.ts'
-import { type Fault, type Faults, plant } from '../../helpers/faults/faults.ts'
-import { tolerantMember } from '../../helpers/members.ts'
+import { eventually } from '../../support/eventually.ts'
+import { type Fault, type Faults, plant } from '../../support/faults/faults.ts'
+import { tolerantMember } from '../../support/members.ts'
+import { textOf } from '../../support/text.ts'
 
 let last = 0
 

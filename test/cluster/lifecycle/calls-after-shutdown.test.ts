@@ -8,10 +8,10 @@ import { createServer } from 'node:net'
 import { type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Cluster, ClusterOptions, Threads } from 'folkmoot'
-import { eventually } from '../../helpers/eventually.ts'
-import { DETECTING } from '../../helpers/local.ts'
-import { startMember } from '../../helpers/members.ts'
-import { THREADS } from '../../helpers/scale.ts'
+import { eventually } from '../../support/eventually.ts'
+import { DETECTING } from '../../support/local.ts'
+import { startMember } from '../../support/members.ts'
+import { THREADS } from '../../support/scale.ts'
 
 const PLACEMENTS: Threads[] = ['none', 'one', 'per-actor']
 

@@ -7,8 +7,8 @@ import { describe, type TestContext, test } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
 import type { Cluster, ClusterOptions, QueryEvent } from 'folkmoot'
 import { simulate } from 'folkmoot/simulator'
-import { plant } from '../../helpers/faults/faults.ts'
-import { tolerantMember } from '../../helpers/members.ts'
+import { plant } from '../../support/faults/faults.ts'
+import { tolerantMember } from '../../support/members.ts'
 
 let last = 0
 

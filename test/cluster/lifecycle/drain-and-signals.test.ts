@@ -18,11 +18,11 @@ import {
   InvalidArgument,
   type QueryEvent,
 } from '../../../src/index.ts'
-import { addressOf, folderOf } from '../../helpers/local.ts'
-import { until } from '../../helpers/malformed-input.ts'
-import { tolerantMember } from '../../helpers/members.ts'
-import { freePort } from '../../helpers/networks/addresses.ts'
-import { onWindows } from '../../helpers/platform.ts'
+import { addressOf, folderOf } from '../../support/local.ts'
+import { until } from '../../support/malformed-input.ts'
+import { tolerantMember } from '../../support/members.ts'
+import { freePort } from '../../support/networks/addresses.ts'
+import { onWindows } from '../../support/platform.ts'
 
 async function pair(t: TestContext, options: ClusterOptions = {}): Promise<[Cluster, Cluster]> {
   const [one, two] = [
@@ -225,7 +225,7 @@ test('keeps queries open after leave() until the process has ended', async (t) =
   assert.deepEqual(await silent, ['gone'], 'long before the deadline')
 })
 
-const HANDLERS = new URL('../../helpers/programs/handlers.js', import.meta.url)
+const HANDLERS = new URL('../../support/programs/handlers.js', import.meta.url)
 
 test('lets a server accept the connections that wait before it calls until', async (t) => {
   const cluster = await tolerantMember(t, { nodeName: 'one' })
@@ -398,7 +398,7 @@ test('removes the handlers of handleSignals() on request', async (t) => {
 })
 
 async function signalled(t: TestContext, seed: Cluster, how: string) {
-  const script = join(import.meta.dirname, '..', '..', 'helpers', 'programs', 'signalled.js')
+  const script = join(import.meta.dirname, '..', '..', 'support', 'programs', 'signalled.js')
   const child = spawn(process.execPath, [script, addressOf(seed), how], { stdio: ['ignore', 'pipe', 'pipe'] })
   t.after(() => child.kill('SIGKILL'))
   let output = ''

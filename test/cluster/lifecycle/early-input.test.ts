@@ -11,12 +11,12 @@ import { deferred } from '../../../src/util/deferred.ts'
 import { writePing } from '../../../src/wire/messages/pings.ts'
 import { DetectorRuntime } from '../../../workers/runtime/detector-runtime.ts'
 import { GossipRuntime } from '../../../workers/runtime/gossip-runtime.ts'
-import { utf8 } from '../../harness/text.ts'
-import { eventually } from '../../helpers/eventually.ts'
-import { plant } from '../../helpers/faults/faults.ts'
-import { addressOf, LOAD_TOLERANT } from '../../helpers/local.ts'
-import { tolerantMember } from '../../helpers/members.ts'
-import { SlowStart } from '../../helpers/slow-start.ts'
+import { eventually } from '../../support/eventually.ts'
+import { plant } from '../../support/faults/faults.ts'
+import { addressOf, LOAD_TOLERANT } from '../../support/local.ts'
+import { tolerantMember } from '../../support/members.ts'
+import { SlowStart } from '../../support/slow-start.ts'
+import { utf8 } from '../../support/text.ts'
 
 const LOCAL = { ...LOAD_TOLERANT, bind: '127.0.0.1:0', threads: 'none' } as const
 /** More than the deliveries that dispatch sends without credit. */

@@ -8,9 +8,9 @@ import { get } from 'node:http'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { eventually } from '../../helpers/eventually.ts'
-import { assertEndsGracefully, SERVICE, startGroup } from '../../helpers/graceful-end.ts'
-import { folderOf } from '../../helpers/local.ts'
+import { eventually } from '../../support/eventually.ts'
+import { assertEndsGracefully, SERVICE, startGroup } from '../../support/graceful-end.ts'
+import { folderOf } from '../../support/local.ts'
 
 const skip = process.platform === 'win32' && 'the signals of Unix'
 
@@ -39,7 +39,7 @@ test(
     }),
 )
 
-const PRIMARY = join(import.meta.dirname, '..', '..', 'helpers', 'programs', 'cluster-primary.js')
+const PRIMARY = join(import.meta.dirname, '..', '..', 'support', 'programs', 'cluster-primary.js')
 
 test('ends as a worker of node:cluster that was busy when it lost its primary process', { skip }, (t) =>
   assertEndsGracefully(t, async (seed) => {

@@ -9,12 +9,12 @@ import { connect, createServer } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { type TestContext, test } from 'node:test'
 import { Cluster } from 'folkmoot'
-import { eventually } from '../../helpers/eventually.ts'
-import { LOAD_TOLERANT } from '../../helpers/local.ts'
-import { startMember } from '../../helpers/members.ts'
-import { freePort, freshIp } from '../../helpers/networks/addresses.ts'
-import { listed } from '../../helpers/processes/pool.ts'
-import { SerfAgent, withoutSerf } from '../../helpers/processes/serf-agent.ts'
+import { eventually } from '../../support/eventually.ts'
+import { LOAD_TOLERANT } from '../../support/local.ts'
+import { startMember } from '../../support/members.ts'
+import { freePort, freshIp } from '../../support/networks/addresses.ts'
+import { listed } from '../../support/processes/pool.ts'
+import { SerfAgent, withoutSerf } from '../../support/processes/serf-agent.ts'
 
 test('gives 500 members that start at once a port each', async (t) => {
   const ip = freshIp()

@@ -3,10 +3,10 @@ import { EventEmitter, once } from 'node:events'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { eventually } from '../../helpers/eventually.ts'
-import { assertEndsGracefully, SERVICE, startGroup } from '../../helpers/graceful-end.ts'
-import { folderOf } from '../../helpers/local.ts'
 import { kept, run, withoutRegistry } from '../../packaging/installations.ts'
+import { eventually } from '../../support/eventually.ts'
+import { assertEndsGracefully, SERVICE, startGroup } from '../../support/graceful-end.ts'
+import { folderOf } from '../../support/local.ts'
 
 const VERSIONS = ['nodemon@3.1.14', 'pm2@7.0.4']
 const skip = process.platform === 'win32' ? 'the signals of Unix' : await withoutRegistry()

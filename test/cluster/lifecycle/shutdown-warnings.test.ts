@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
 
-const PROGRAM = join(import.meta.dirname, '..', '..', 'helpers', 'programs', 'drain-mistake.js')
+const PROGRAM = join(import.meta.dirname, '..', '..', 'support', 'programs', 'drain-mistake.js')
 const run = (mistake: string) => promisify(execFile)(process.execPath, [PROGRAM, mistake])
 
 test('a clean shutdown causes no warning', async () => {

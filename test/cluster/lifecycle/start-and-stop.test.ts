@@ -15,9 +15,9 @@ import {
   TagsTooLarge,
   type Threads,
 } from 'folkmoot'
-import { eventually } from '../../helpers/eventually.ts'
-import { addressOf, LOAD_TOLERANT } from '../../helpers/local.ts'
-import { tolerantMember } from '../../helpers/members.ts'
+import { eventually } from '../../support/eventually.ts'
+import { addressOf, LOAD_TOLERANT } from '../../support/local.ts'
+import { tolerantMember } from '../../support/members.ts'
 
 const PLACEMENTS: Threads[] = ['per-actor', 'one', 'none']
 

@@ -7,8 +7,8 @@ import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { Cluster, FileUnreadable } from 'folkmoot'
-import { folderOf, temporaryFolder } from '../../helpers/local.ts'
-import { startMember } from '../../helpers/members.ts'
+import { folderOf, temporaryFolder } from '../../support/local.ts'
+import { startMember } from '../../support/members.ts'
 
 test('rejects create() if the folder of a file is missing', async () => {
   const folder = temporaryFolder('folkmoot-files-')

@@ -6,10 +6,10 @@ import assert from 'node:assert/strict'
 import { connect } from 'node:net'
 import { test } from 'node:test'
 import { Cluster, type Threads } from 'folkmoot'
-import { LOAD_TOLERANT } from '../../helpers/local.ts'
-import { ask, assertAnswersPing, listener, until } from '../../helpers/malformed-input.ts'
-import { startMember } from '../../helpers/members.ts'
-import { fromHex, inputVectors } from '../../helpers/vectors.ts'
+import { LOAD_TOLERANT } from '../../support/local.ts'
+import { ask, assertAnswersPing, listener, until } from '../../support/malformed-input.ts'
+import { startMember } from '../../support/members.ts'
+import { fromHex, inputVectors } from '../../support/vectors.ts'
 
 /** Shorter than `tcpTimeout`, so a stream that waits for more input counts as open. */
 const STREAM_CLOSE_TIMEOUT_MS = 20_000

@@ -9,7 +9,7 @@ import { Cluster } from 'folkmoot'
 import { decodeStream, encodeTree, type Tree } from 'folkmoot/wire'
 import { SeededRandom } from '../../../src/util/random.ts'
 import { Inputs } from '../../fuzz/inputs.ts'
-import { ask, listener, until } from '../../helpers/malformed-input.ts'
+import { ask, listener, until } from '../../support/malformed-input.ts'
 
 const KEY = new Uint8Array(16).fill(7)
 const keys = [KEY]

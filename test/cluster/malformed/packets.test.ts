@@ -8,8 +8,8 @@ import { Cluster } from 'folkmoot'
 import { type Body, encodeTree, type Tree } from 'folkmoot/wire'
 import { compress } from '../../../src/wire/framing/lzw.ts'
 import { wrapCompressed } from '../../../src/wire/framing/packet.ts'
-import { assertAnswersPing, listener, until } from '../../helpers/malformed-input.ts'
-import { fromHex } from '../../helpers/vectors.ts'
+import { assertAnswersPing, listener, until } from '../../support/malformed-input.ts'
+import { fromHex } from '../../support/vectors.ts'
 
 const LAST = 2 ** 32 - 1
 const VSN = Uint8Array.of(1, 5, 2, 2, 5, 5)

@@ -15,11 +15,11 @@ import { type Body, encodeTree } from 'folkmoot/wire'
 import { SnapshotContent } from '../../../src/dispatch/files/snapshot-format.ts'
 import type { QueryFields } from '../../../src/wire/messages/queries.ts'
 import { encodeNameFilter, encodeTagFilter } from '../../../src/wire/messages/query-filters.ts'
-import { utf8 } from '../../harness/text.ts'
-import { queryMessage } from '../../helpers/actors/dispatch-alone.ts'
-import { leaveIntent, userEvent } from '../../helpers/actors/gossip-alone.ts'
-import { folderOf, LOAD_TOLERANT } from '../../helpers/local.ts'
-import { assertAnswersPing, listener, until } from '../../helpers/malformed-input.ts'
+import { queryMessage } from '../../support/actors/dispatch-alone.ts'
+import { leaveIntent, userEvent } from '../../support/actors/gossip-alone.ts'
+import { folderOf, LOAD_TOLERANT } from '../../support/local.ts'
+import { assertAnswersPing, listener, until } from '../../support/malformed-input.ts'
+import { utf8 } from '../../support/text.ts'
 
 /** The number of names in each flood. */
 const NAMES = 10_000

@@ -7,8 +7,8 @@ import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import type { Cluster } from 'folkmoot'
 import { type Body, encodeTree, type Tree } from 'folkmoot/wire'
-import { listener, until } from '../../helpers/malformed-input.ts'
-import { tolerantMember } from '../../helpers/members.ts'
+import { listener, until } from '../../support/malformed-input.ts'
+import { tolerantMember } from '../../support/members.ts'
 
 const NAMES = ['alpha', 'beta', 'gamma']
 

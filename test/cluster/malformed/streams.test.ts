@@ -11,10 +11,10 @@ import { encodeTree } from 'folkmoot/wire'
 import { MAX_INBOUND_STREAMS } from '../../../src/gossip/streams/stream-limits.ts'
 import { compress } from '../../../src/wire/framing/lzw.ts'
 import { wrapCompressed } from '../../../src/wire/framing/packet.ts'
-import { ask, assertAnswersPing, type Endpoint, until } from '../../helpers/malformed-input.ts'
-import { startMember } from '../../helpers/members.ts'
-import { IS_RELEASE } from '../../helpers/scale.ts'
-import { fromHex } from '../../helpers/vectors.ts'
+import { ask, assertAnswersPing, type Endpoint, until } from '../../support/malformed-input.ts'
+import { startMember } from '../../support/members.ts'
+import { IS_RELEASE } from '../../support/scale.ts'
+import { fromHex } from '../../support/vectors.ts'
 
 const MEBIBYTE = 1024 * 1024
 

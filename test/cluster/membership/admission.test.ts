@@ -9,8 +9,8 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { Cluster, type ClusterOptions } from 'folkmoot'
-import { eventually } from '../../helpers/eventually.ts'
-import { addressOf, LOAD_TOLERANT, temporaryFolder } from '../../helpers/local.ts'
+import { eventually } from '../../support/eventually.ts'
+import { addressOf, LOAD_TOLERANT, temporaryFolder } from '../../support/local.ts'
 
 async function writeModule(text: string): Promise<string> {
   const file = join(temporaryFolder('folkmoot-'), 'rules.mjs')

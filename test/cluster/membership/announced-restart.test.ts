@@ -1,8 +1,8 @@
 /** `shutdown({ restart: true })` with real sockets, whose last byte must arrive before they close. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { eventually } from '../../helpers/eventually.ts'
-import { addressOf, listed, threadedMember } from '../../helpers/processes/pool.ts'
+import { eventually } from '../../support/eventually.ts'
+import { addressOf, listed, threadedMember } from '../../support/processes/pool.ts'
 
 test('lets the others wait for a member that has announced its restart', async (t) => {
   // No suspicion times out during the test, so only the watchers can report the failure.

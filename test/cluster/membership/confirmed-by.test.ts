@@ -5,8 +5,8 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { Cluster, type ClusterOptions } from 'folkmoot'
-import { addressOf } from '../../helpers/local.ts'
-import { startMember } from '../../helpers/members.ts'
+import { addressOf } from '../../support/local.ts'
+import { startMember } from '../../support/members.ts'
 
 const member = (t: TestContext, options: ClusterOptions) =>
   startMember(t, { tcpTimeout: 10_000, confirmedBy: { tags: { role: 'server' } }, ...options })

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { consulPool } from 'folkmoot/consul'
-import { startMember } from '../../helpers/members.ts'
-import { freshIp } from '../../helpers/networks/addresses.ts'
+import { startMember } from '../../support/members.ts'
+import { freshIp } from '../../support/networks/addresses.ts'
 
 for (const [port, count] of [
   ['', 1],

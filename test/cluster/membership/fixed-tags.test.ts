@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { Cluster } from 'folkmoot'
-import { folderOf } from '../../helpers/local.ts'
+import { folderOf } from '../../support/local.ts'
 
 const OPTIONS = {
   nodeName: 'one',

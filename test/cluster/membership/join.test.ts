@@ -7,11 +7,11 @@ import { once } from 'node:events'
 import { createServer, type Socket } from 'node:net'
 import { type TestContext, test } from 'node:test'
 import { type ClusterOptions, JoinFailed } from 'folkmoot'
-import { eventually } from '../../helpers/eventually.ts'
-import { FakeDns } from '../../helpers/fake-dns.ts'
-import { addressOf, DETECTING } from '../../helpers/local.ts'
-import { startMember } from '../../helpers/members.ts'
-import { freshIp } from '../../helpers/networks/addresses.ts'
+import { eventually } from '../../support/eventually.ts'
+import { FakeDns } from '../../support/fake-dns.ts'
+import { addressOf, DETECTING } from '../../support/local.ts'
+import { startMember } from '../../support/members.ts'
+import { freshIp } from '../../support/networks/addresses.ts'
 
 const member = (t: TestContext, options: ClusterOptions = {}) =>
   startMember(t, { bind: `${freshIp()}:0`, ...options })

@@ -1,9 +1,9 @@
 /** The kernel closes the watch connections of a killed process, and its watchers report the failure. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { eventually } from '../../helpers/eventually.ts'
-import { MemberProcess } from '../../helpers/processes/member-process.ts'
-import { listed, threadedMember } from '../../helpers/processes/pool.ts'
+import { eventually } from '../../support/eventually.ts'
+import { MemberProcess } from '../../support/processes/member-process.ts'
+import { listed, threadedMember } from '../../support/processes/pool.ts'
 
 test('reports a killed process with the connections that ended as evidence', async (t) => {
   // No suspicion times out during the test, so only the watchers can report the failure.

@@ -7,12 +7,12 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { cycles } from '../../helpers/cycles.ts'
-import { IS_RELEASE, scaled } from '../../helpers/scale.ts'
+import { cycles } from '../../support/cycles.ts'
+import { IS_RELEASE, scaled } from '../../support/scale.ts'
 
 /** Runs a program until it ends by itself. */
 async function ended(script: string, ...args: string[]): Promise<{ code: number | null; output: string }> {
-  const file = fileURLToPath(new URL(`../../helpers/programs/${script}.js`, import.meta.url))
+  const file = fileURLToPath(new URL(`../../support/programs/${script}.js`, import.meta.url))
   const child = spawn(process.execPath, ['--expose-gc', file, ...args], { stdio: ['ignore', 'pipe', 'pipe'] })
   let output = ''
   for (const stream of [child.stdout, child.stderr]) {

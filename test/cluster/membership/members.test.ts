@@ -4,9 +4,9 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { eventually } from '../../helpers/eventually.ts'
-import { addressOf } from '../../helpers/local.ts'
-import { tolerantMember } from '../../helpers/members.ts'
+import { eventually } from '../../support/eventually.ts'
+import { addressOf } from '../../support/local.ts'
+import { tolerantMember } from '../../support/members.ts'
 
 const until = (what: string, holds: () => boolean) => eventually(what, holds, { within: 30_000, every: 25 })
 

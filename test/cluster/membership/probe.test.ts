@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Cluster, UnknownMember } from '../../../src/index.ts'
-import { eventually } from '../../helpers/eventually.ts'
-import { addressOf } from '../../helpers/local.ts'
-import { MemberProcess } from '../../helpers/processes/member-process.ts'
+import { eventually } from '../../support/eventually.ts'
+import { addressOf } from '../../support/local.ts'
+import { MemberProcess } from '../../support/processes/member-process.ts'
 
 test('reports whether a member is alive, and broadcasts its failure', async (t) => {
   const gateway = await Cluster.create({ nodeName: 'gateway', bind: '127.0.0.1:0' })

@@ -5,10 +5,10 @@
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { type TestContext, test } from 'node:test'
-import { eventually } from '../../helpers/eventually.ts'
-import { assertNoneLost, Gateway } from '../../helpers/gateway.ts'
-import { addressOf } from '../../helpers/local.ts'
-import { tolerantMember } from '../../helpers/members.ts'
+import { eventually } from '../../support/eventually.ts'
+import { assertNoneLost, Gateway } from '../../support/gateway.ts'
+import { addressOf } from '../../support/local.ts'
+import { tolerantMember } from '../../support/members.ts'
 
 /** Starts a service, and returns a function that ends it as `handleSignals` does. */
 async function start(t: TestContext, nodeName: string, seed: string): Promise<() => Promise<void>> {

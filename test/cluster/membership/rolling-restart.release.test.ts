@@ -4,16 +4,16 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { Cluster } from '../../../src/index.ts'
-import { killAtExit } from '../../harness/processes/child-process.ts'
-import { eventually } from '../../helpers/eventually.ts'
-import { assertNoneLost, Gateway } from '../../helpers/gateway.ts'
-import { addressOf } from '../../helpers/local.ts'
+import { eventually } from '../../support/eventually.ts'
+import { assertNoneLost, Gateway } from '../../support/gateway.ts'
+import { addressOf } from '../../support/local.ts'
+import { killAtExit } from '../../support/processes/child-process.ts'
 
 const SERVICES = 6
 const PER_SECOND = 200
 
 async function start(t: TestContext, name: string, seed: string): Promise<ChildProcess> {
-  const script = join(import.meta.dirname, '..', '..', 'helpers', 'programs', 'http-service.js')
+  const script = join(import.meta.dirname, '..', '..', 'support', 'programs', 'http-service.js')
   const child = spawn(process.execPath, [script, name, seed], { stdio: ['ignore', 'pipe', 'inherit'] })
   killAtExit(child)
   t.after(() => child.kill('SIGKILL'))

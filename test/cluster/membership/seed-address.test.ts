@@ -1,9 +1,9 @@
 /** What runs at the address of a seed that has left. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { eventually } from '../../helpers/eventually.ts'
-import { tolerantMember } from '../../helpers/members.ts'
-import { freshIp } from '../../helpers/networks/addresses.ts'
+import { eventually } from '../../support/eventually.ts'
+import { tolerantMember } from '../../support/members.ts'
+import { freshIp } from '../../support/networks/addresses.ts'
 
 const logger = { debug() {}, info() {}, warn() {}, error() {} }
 

@@ -7,11 +7,11 @@ import { once } from 'node:events'
 import { type TestContext, test } from 'node:test'
 import { Cluster, type ClusterOptions, typed } from 'folkmoot'
 import { z } from 'zod'
-import { textOf } from '../../harness/text.ts'
-import { eventually } from '../../helpers/eventually.ts'
-import { addressOf } from '../../helpers/local.ts'
-import { startMember } from '../../helpers/members.ts'
-import { freshIp } from '../../helpers/networks/addresses.ts'
+import { eventually } from '../../support/eventually.ts'
+import { addressOf } from '../../support/local.ts'
+import { startMember } from '../../support/members.ts'
+import { freshIp } from '../../support/networks/addresses.ts'
+import { textOf } from '../../support/text.ts'
 
 const KEYS = ['AAECAwQFBgcICQoLDA0ODw==', 'Dw4NDAsKCQgHBgUEAwIBAA==']
 

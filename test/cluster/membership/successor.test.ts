@@ -1,10 +1,10 @@
 /** A member ends late in its leave, and its successor starts at once on a new port. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { eventually } from '../../helpers/eventually.ts'
-import { addressOf } from '../../helpers/local.ts'
-import { tolerantMember } from '../../helpers/members.ts'
-import { comingsAndGoings, gossipEnded, reportedAsLeft } from '../../helpers/successors.ts'
+import { eventually } from '../../support/eventually.ts'
+import { addressOf } from '../../support/local.ts'
+import { tolerantMember } from '../../support/members.ts'
+import { comingsAndGoings, gossipEnded, reportedAsLeft } from '../../support/successors.ts'
 
 const RESTARTS = 4
 

@@ -5,9 +5,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Cluster } from 'folkmoot'
-import { freePort, freshIp } from '../../helpers/networks/addresses.ts'
-import { addressOf, listed, threadedMember } from '../../helpers/processes/pool.ts'
-import { WireTap } from '../../helpers/processes/wire-tap.ts'
+import { freePort, freshIp } from '../../support/networks/addresses.ts'
+import { addressOf, listed, threadedMember } from '../../support/processes/pool.ts'
+import { WireTap } from '../../support/processes/wire-tap.ts'
 
 const quick = {
   threads: 'none',

@@ -1,8 +1,8 @@
 /** `waitForJoin()` of a member whose name the seed lists at another address. */
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
-import { addressOf } from '../../helpers/local.ts'
-import { tolerantMember } from '../../helpers/members.ts'
+import { addressOf } from '../../support/local.ts'
+import { tolerantMember } from '../../support/members.ts'
 
 const logger = { debug() {}, info() {}, warn() {}, error() {} }
 

@@ -6,11 +6,11 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { type Cluster, type ClusterEvent, type ClusterOptions, SubscriptionOverflow } from 'folkmoot'
-import { textOf } from '../../harness/text.ts'
-import { eventually } from '../../helpers/eventually.ts'
-import { plant } from '../../helpers/faults/faults.ts'
-import { startMember, tolerantMember } from '../../helpers/members.ts'
-import { THREADS } from '../../helpers/scale.ts'
+import { eventually } from '../../support/eventually.ts'
+import { plant } from '../../support/faults/faults.ts'
+import { startMember, tolerantMember } from '../../support/members.ts'
+import { THREADS } from '../../support/scale.ts'
+import { textOf } from '../../support/text.ts'
 
 const LAN: ClusterOptions = { label: 'lan', profile: 'lan', encryptionKeys: [new Uint8Array(16).fill(1)] }
 const WAN: ClusterOptions = { label: 'wan', profile: 'wan', encryptionKeys: [new Uint8Array(32).fill(2)] }

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { startMember } from '../../helpers/members.ts'
+import { startMember } from '../../support/members.ts'
 
 interface Report {
   header: { networkInterfaces?: unknown }

@@ -20,14 +20,14 @@ import { pino } from 'pino'
 import { Counter, type OpenMetricsContentType, type PrometheusContentType, Registry } from 'prom-client'
 import { metricsOf } from '../../../src/metrics/metrics.ts'
 import { Counters } from '../../../src/util/counters.ts'
-import { eventually } from '../../helpers/eventually.ts'
-import { startMember } from '../../helpers/members.ts'
+import { eventually } from '../../support/eventually.ts'
+import { startMember } from '../../support/members.ts'
 import {
   checkOpenMetrics,
   checkPrometheusText,
   sampleNames,
   withoutPromtool,
-} from '../../helpers/promtool.ts'
+} from '../../support/promtool.ts'
 
 const lone = (t: TestContext, options: ClusterOptions = {}) =>
   startMember(t, { nodeName: 'lone', ...options })

@@ -10,10 +10,10 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import type { Cluster, Metric } from '../../../src/index.ts'
-import { LoneGossip } from '../../helpers/actors/gossip-alone.ts'
-import { folderOf, LOAD_TOLERANT } from '../../helpers/local.ts'
-import { until } from '../../helpers/malformed-input.ts'
-import { startMember } from '../../helpers/members.ts'
+import { LoneGossip } from '../../support/actors/gossip-alone.ts'
+import { folderOf, LOAD_TOLERANT } from '../../support/local.ts'
+import { until } from '../../support/malformed-input.ts'
+import { startMember } from '../../support/members.ts'
 
 /** The metrics of Serf. Its samples and timers are histograms here. */
 const SERF: Record<string, Metric['type']> = {

@@ -1,6 +1,6 @@
 /** Further seeds beside those of campaign.test.ts. */
 import { test } from 'node:test'
-import { IS_RELEASE } from '../../helpers/scale.ts'
+import { IS_RELEASE } from '../../support/scale.ts'
 import { assertFewFalsePositives, playSeed, SMALL_SEEDS, seedsOfSize } from './campaigns.ts'
 import { STORED } from './stored-seeds.ts'
 

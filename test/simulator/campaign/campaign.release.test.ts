@@ -1,9 +1,9 @@
 /** The whole campaign, on all cores. `SCALE` multiplies its seeds, and `SEED` selects others. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { campaign } from '../../harness/simulated/campaigns.ts'
-import { FAULTS } from '../../harness/simulated/simulator.ts'
-import { SCALE, SEED, scaled } from '../../helpers/scale.ts'
+import { SCALE, SEED, scaled } from '../../support/scale.ts'
+import { campaign } from '../../support/simulated/campaigns.ts'
+import { FAULTS } from '../../support/simulated/simulator.ts'
 import { assertFewFalsePositives, CAMPAIGN_SEEDS, missingFrom, NETWORK_FAULTS, POOLS } from './campaigns.ts'
 
 const SEEDS = scaled(CAMPAIGN_SEEDS)

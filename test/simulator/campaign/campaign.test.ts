@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { CALM, chaos, play } from '../../harness/simulated/simulator.ts'
+import { CALM, chaos, play } from '../../support/simulated/simulator.ts'
 import { assertFewFalsePositives, playUntilCovered } from './campaigns.ts'
 import { OUTDATED, STORED } from './stored-seeds.ts'
 

@@ -7,7 +7,7 @@ import {
   FAULTS,
   play,
   scenarioOf,
-} from '../../harness/simulated/simulator.ts'
+} from '../../support/simulated/simulator.ts'
 import { seedRange } from './stored-seeds.ts'
 
 /** One cluster in sixteen may be large. The others find as much in a tenth of the time. */

@@ -3,7 +3,7 @@
  * change to the protocol or the scenarios. Stored seeds that still work are kept.
  */
 import { writeFileSync } from 'node:fs'
-import type { ChaosReport } from '../../harness/simulated/simulator.ts'
+import type { ChaosReport } from '../../support/simulated/simulator.ts'
 import { BUGS } from '../planted-bugs/planted.ts'
 import { findBug } from '../planted-bugs/planted-bugs.ts'
 import { missingFrom, playUntilCovered } from './campaigns.ts'

@@ -5,7 +5,7 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { parse, play } from '../../harness/simulated/simulator.ts'
+import { parse, play } from '../../support/simulated/simulator.ts'
 
 const file = join(
   import.meta.dirname,

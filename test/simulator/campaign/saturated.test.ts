@@ -1,8 +1,8 @@
 /** Scenarios of the campaign in which the members share too little CPU time. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { CALM, play, scenarioOf } from '../../harness/simulated/simulator.ts'
-import { IS_RELEASE, scaled } from '../../helpers/scale.ts'
+import { IS_RELEASE, scaled } from '../../support/scale.ts'
+import { CALM, play, scenarioOf } from '../../support/simulated/simulator.ts'
 import { assertFewFalsePositives, POOLS, SMALL_SEEDS } from './campaigns.ts'
 
 /** An idle member needs a fifth of this. */

@@ -10,7 +10,7 @@ import {
   SMALL_POOLS,
   scenarioOf,
   shrink,
-} from '../../harness/simulated/simulator.ts'
+} from '../../support/simulated/simulator.ts'
 
 test('plays a printed scenario again with the same result', () => {
   const scenario = scenarioOf(11, SMALL_POOLS)

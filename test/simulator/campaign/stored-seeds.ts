@@ -1,7 +1,7 @@
 /** The seeds that tests play first, because they are known to reach what the tests look for. */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { checkout } from '../../helpers/checkout.ts'
+import { checkout } from '../../support/checkout.ts'
 
 export interface StoredSeeds {
   /** Together these reach every fault and rare branch. */

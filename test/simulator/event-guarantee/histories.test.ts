@@ -4,7 +4,7 @@
  */
 import { test } from 'node:test'
 import { type Random, SeededRandom } from '../../../src/util/random.ts'
-import { IS_RELEASE, SEED, scaled } from '../../helpers/scale.ts'
+import { IS_RELEASE, SEED, scaled } from '../../support/scale.ts'
 import { type Exit, History } from './history.ts'
 
 const HISTORIES = scaled(IS_RELEASE ? 512 : 16)

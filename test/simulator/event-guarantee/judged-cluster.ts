@@ -3,8 +3,8 @@ import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
 import type { Cluster, ClusterOptions } from 'folkmoot'
 import { type SimulatedProcess, type Simulation, type SimulationOptions, simulate } from 'folkmoot/simulator'
-import { type EventRecord, EventRule } from '../../harness/simulated/event-rule.ts'
-import { EventRecorder } from '../../helpers/event-recorder.ts'
+import { EventRecorder } from '../../support/event-recorder.ts'
+import { type EventRecord, EventRule } from '../../support/simulated/event-rule.ts'
 
 /** Longer than three push/pulls and two reconnects of the `lan` profile. */
 const REPAIR_TIMEOUT_MS = 180_000

@@ -1,9 +1,9 @@
 /** How soon members detect mass failures, and receive events under load, in virtual time. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { quantile } from '../../harness/report/statistics.ts'
-import { deathsKnown, eventsArrived } from '../../harness/simulated/convergence.ts'
-import { IS_RELEASE } from '../../helpers/scale.ts'
+import { quantile } from '../../support/report/statistics.ts'
+import { IS_RELEASE } from '../../support/scale.ts'
+import { deathsKnown, eventsArrived } from '../../support/simulated/convergence.ts'
 
 const TRIES = { loss: 0, seed: 1, repeat: 30, options: {} }
 

@@ -5,11 +5,11 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { quantile } from '../../harness/report/statistics.ts'
-import { Meter, type Pool, restingPool } from '../../harness/simulated/pool.ts'
-import { CALM, type SimulatedNode } from '../../harness/simulated/simulator.ts'
-import { utf8 } from '../../harness/text.ts'
-import { IS_RELEASE } from '../../helpers/scale.ts'
+import { quantile } from '../../support/report/statistics.ts'
+import { IS_RELEASE } from '../../support/scale.ts'
+import { Meter, type Pool, restingPool } from '../../support/simulated/pool.ts'
+import { CALM, type SimulatedNode } from '../../support/simulated/simulator.ts'
+import { utf8 } from '../../support/text.ts'
 
 const BEFORE = { extraGossipRounds: 0 }
 const NOW = {}

@@ -28,9 +28,9 @@ import {
 } from '../../../src/mail/event-records.ts'
 import type { DeliveryControl, EventDelivery, MirrorUpdate } from '../../../src/mail/mail.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
-import { utf8 } from '../../harness/text.ts'
-import { userEvent } from '../../helpers/actors/user-event.ts'
-import fc from '../../helpers/fast-check.ts'
+import { userEvent } from '../../support/actors/user-event.ts'
+import fc from '../../support/fast-check.ts'
+import { utf8 } from '../../support/text.ts'
 
 const OFF = { coalescePeriod: 0, quiescentPeriod: 0, userCoalescePeriod: 0, userQuiescentPeriod: 0 }
 const ON = { ...OFF, coalescePeriod: 400, quiescentPeriod: 100 }

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { CALM } from '../../../src/simulator/network.ts'
 import { World } from '../../../src/simulator/world.ts'
-import { utf8 } from '../../harness/text.ts'
+import { utf8 } from '../../support/text.ts'
 
 const MINUTE = 60_000
 

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { restingPool } from '../../harness/simulated/pool.ts'
+import { restingPool } from '../../support/simulated/pool.ts'
 import { type Burst, ON_BAD_NETWORK, playBurst, WHOLE } from './event-bursts.ts'
 
 /** Plays a burst, and returns what is wrong. */

@@ -10,7 +10,6 @@ import { memberOf } from '../../../src/mail/member.ts'
 import { checkOptions } from '../../../src/options/options.ts'
 import { LamportClock } from '../../../src/util/lamport-clock.ts'
 import { decodeTags, encodeTags } from '../../../src/wire/tags.ts'
-import { textOf, utf8 } from '../../harness/text.ts'
 import {
   alive,
   dead,
@@ -18,8 +17,9 @@ import {
   LoneGossip,
   leaveIntent,
   userEvent,
-} from '../../helpers/actors/gossip-alone.ts'
-import fc from '../../helpers/fast-check.ts'
+} from '../../support/actors/gossip-alone.ts'
+import fc from '../../support/fast-check.ts'
+import { textOf, utf8 } from '../../support/text.ts'
 
 /** The last state of a member that the application knows. */
 function lastState(lone: LoneGossip, name: string) {

@@ -10,8 +10,8 @@ import { QUERY_FLAG, RelayCursor, readRelay, writeRelay } from '../../../src/wir
 import { encodeNameFilter, readFilters } from '../../../src/wire/messages/query-filters.ts'
 import { IntentCursor, readIntent, writeLeave } from '../../../src/wire/messages/user-events.ts'
 import { Writer } from '../../../src/wire/msgpack/writer.ts'
-import { utf8 } from '../../harness/text.ts'
-import { alive, LoneGossip } from '../../helpers/actors/gossip-alone.ts'
+import { alive, LoneGossip } from '../../support/actors/gossip-alone.ts'
+import { utf8 } from '../../support/text.ts'
 
 const LEAVE = { lamportTime: 30, name: utf8('foo'), prune: false }
 

@@ -10,8 +10,8 @@ import { addMessage, eachMessage } from '../../../src/mail/message-batches.ts'
 import { type ClusterOptions, checkOptions } from '../../../src/options/options.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
 import { MESSAGE, SERF } from '../../../src/wire/message-types.ts'
-import { type PendingReply, type SimulatedNode, World } from '../../harness/simulated/simulator.ts'
-import { statsIn } from '../../helpers/stats.ts'
+import { type PendingReply, type SimulatedNode, World } from '../../support/simulated/simulator.ts'
+import { statsIn } from '../../support/stats.ts'
 
 const HOUR = 3_600_000
 /** The settings of Serf's tests. Their timeout of one microsecond is 0 here. */

@@ -5,10 +5,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { NewQuery } from '../../../src/mail/mail.ts'
-import { World } from '../../harness/simulated/simulator.ts'
-import { utf8 } from '../../harness/text.ts'
-import { LoneDispatch, queryMessage } from '../../helpers/actors/dispatch-alone.ts'
-import { LoneGossip } from '../../helpers/actors/gossip-alone.ts'
+import { LoneDispatch, queryMessage } from '../../support/actors/dispatch-alone.ts'
+import { LoneGossip } from '../../support/actors/gossip-alone.ts'
+import { World } from '../../support/simulated/simulator.ts'
+import { utf8 } from '../../support/text.ts'
 
 const LIMIT = 1_024
 

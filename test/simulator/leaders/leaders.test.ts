@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { IS_RELEASE, SEED, scaled } from '../../helpers/scale.ts'
+import { IS_RELEASE, SEED, scaled } from '../../support/scale.ts'
 import { playLeads } from './campaign.ts'
 
 const SEEDS = scaled(IS_RELEASE ? 1_000 : 100)

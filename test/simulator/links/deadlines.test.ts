@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { DeadlineReader, DeadlineWriter } from '../../../src/links/frames/deadline.ts'
 import { FRAME, numberOf, payloadStart } from '../../../src/links/frames/protocol.ts'
-import type { LinkProcess } from '../../helpers/link-world.ts'
+import type { LinkProcess } from '../../support/link-world.ts'
 import { goodput, offer, outcomesOf, resultsOf, service } from '../../unit/links/load.ts'
 import { MiB, numbers, tally } from '../../unit/links/scene.ts'
 

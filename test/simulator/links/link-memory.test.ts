@@ -8,8 +8,8 @@ import { setImmediate as turn } from 'node:timers/promises'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { encodeFrame, FRAME } from '../../../src/links/frames/protocol.ts'
-import type { End } from '../../helpers/link-world.ts'
-import { IS_RELEASE } from '../../helpers/scale.ts'
+import type { End } from '../../support/link-world.ts'
+import { IS_RELEASE } from '../../support/scale.ts'
 import { dial, MiB, numbers, pair } from '../../unit/links/scene.ts'
 
 setFlagsFromString('--expose-gc')

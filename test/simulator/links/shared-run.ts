@@ -3,7 +3,7 @@
  * `simulate()` has no shares, so this runs links and their relay in a `LinkWorld`.
  */
 import type { MemberFilter } from 'folkmoot'
-import { type Host, type LinkProcess, LinkWorld } from '../../helpers/link-world.ts'
+import { type Host, type LinkProcess, LinkWorld } from '../../support/link-world.ts'
 import { Application } from './application.ts'
 import type { Entry } from './history.ts'
 import { type LinkReport, reportOf, SAFETY } from './rules.ts'

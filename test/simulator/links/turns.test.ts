@@ -1,7 +1,7 @@
 /** The event loop keeps turning, wherever a handler does its work, and cheap handlers do not pay for that. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { LinkProcess } from '../../helpers/link-world.ts'
+import type { LinkProcess } from '../../support/link-world.ts'
 import { goodput, offer, outcomesOf, resultsOf, service, watchHealth } from '../../unit/links/load.ts'
 import { never, numbers, tally } from '../../unit/links/scene.ts'
 

@@ -11,10 +11,10 @@ import { Mirror } from '../../../src/cluster/members/mirror.ts'
 import { MemberView } from '../../../src/dispatch/member-view.ts'
 import { writePushPullHeader } from '../../../src/wire/messages/claim.ts'
 import { Writer } from '../../../src/wire/msgpack/writer.ts'
-import { utf8 } from '../../harness/text.ts'
-import { LoneDetector } from '../../helpers/actors/detector-alone.ts'
-import { alive, dead, joinIntent, LoneGossip, leaveIntent } from '../../helpers/actors/gossip-alone.ts'
-import { SEED, scaled } from '../../helpers/scale.ts'
+import { LoneDetector } from '../../support/actors/detector-alone.ts'
+import { alive, dead, joinIntent, LoneGossip, leaveIntent } from '../../support/actors/gossip-alone.ts'
+import { SEED, scaled } from '../../support/scale.ts'
+import { utf8 } from '../../support/text.ts'
 
 const ROUNDS = 10
 const CYCLES = ROUNDS * scaled(1_000)

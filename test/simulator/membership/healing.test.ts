@@ -1,7 +1,7 @@
 /** The traffic of a large cluster that loses half of its members, and gets them back. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { CountedCluster } from '../../harness/simulated/counted-cluster.ts'
+import { CountedCluster } from '../../support/simulated/counted-cluster.ts'
 
 const MEMBERS = 80
 

@@ -1,7 +1,7 @@
 /** The traffic of many joins in a large cluster, also when its members are short of CPU time. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { CountedCluster } from '../../harness/simulated/counted-cluster.ts'
+import { CountedCluster } from '../../support/simulated/counted-cluster.ts'
 
 test('does not gossip the member list back to the cluster after a join', () => {
   const cluster = new CountedCluster(70)

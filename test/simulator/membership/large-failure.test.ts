@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { World } from '../../../src/simulator/world.ts'
-import { Meter } from '../../harness/simulated/pool.ts'
-import { scaled } from '../../helpers/scale.ts'
+import { scaled } from '../../support/scale.ts'
+import { Meter } from '../../support/simulated/pool.ts'
 
 const MEMBERS = scaled(100)
 const LIMIT_MS = 30_000

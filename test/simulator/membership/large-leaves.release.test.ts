@@ -6,8 +6,8 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type SimulatedNode, World } from '../../harness/simulated/simulator.ts'
-import { SEED, scaled } from '../../helpers/scale.ts'
+import { SEED, scaled } from '../../support/scale.ts'
+import { type SimulatedNode, World } from '../../support/simulated/simulator.ts'
 
 const MINUTE = 60_000
 const LEAVERS = 10

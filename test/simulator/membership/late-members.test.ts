@@ -1,7 +1,7 @@
 /** Members whose turns all run late wait longer, and still detect failures. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { CountedCluster } from '../../harness/simulated/counted-cluster.ts'
+import { CountedCluster } from '../../support/simulated/counted-cluster.ts'
 
 const MEMBERS = 20
 const TURN_MS = 800

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ClusterOptions, Member } from 'folkmoot'
-import { World } from '../../harness/simulated/simulator.ts'
-import fc from '../../helpers/fast-check.ts'
+import fc from '../../support/fast-check.ts'
+import { World } from '../../support/simulated/simulator.ts'
 
 const STEP = fc.record({
   member: fc.constantFrom(0, 1),

@@ -1,8 +1,8 @@
 /** Many joins at once, in virtual time. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { World } from '../../harness/simulated/simulator.ts'
-import { IS_RELEASE, SEED, scaled } from '../../helpers/scale.ts'
+import { IS_RELEASE, SEED, scaled } from '../../support/scale.ts'
+import { World } from '../../support/simulated/simulator.ts'
 import { seedRange } from '../campaign/stored-seeds.ts'
 import { joinAtOnce, moveName, spreadUnderChurn } from './many-joins.ts'
 

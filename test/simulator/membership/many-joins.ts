@@ -1,6 +1,6 @@
 /** Scenarios with many members at once. Each result depends only on the seed. */
-import { type SimulatedNode, World } from '../../harness/simulated/simulator.ts'
-import { statsIn } from '../../helpers/stats.ts'
+import { type SimulatedNode, World } from '../../support/simulated/simulator.ts'
+import { statsIn } from '../../support/stats.ts'
 
 const MINUTE = 60_000
 

@@ -1,7 +1,7 @@
 /** Many restarts at once, in virtual time. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { IS_RELEASE, SEED, scaled } from '../../helpers/scale.ts'
+import { IS_RELEASE, SEED, scaled } from '../../support/scale.ts'
 import { seedRange } from '../campaign/stored-seeds.ts'
 import { deadStayDead, restartAll } from './many-joins.ts'
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { simulate } from 'folkmoot/simulator'
-import { IS_RELEASE } from '../../helpers/scale.ts'
+import { IS_RELEASE } from '../../support/scale.ts'
 
 const MAX_DELAY_MS = 5_000
 

@@ -5,8 +5,8 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type SimulatedNode, World } from '../../harness/simulated/simulator.ts'
-import { statsIn } from '../../helpers/stats.ts'
+import { type SimulatedNode, World } from '../../support/simulated/simulator.ts'
+import { statsIn } from '../../support/stats.ts'
 
 const MINUTE = 60_000
 const SEEDS = [1, 2, 3, 4, 5]

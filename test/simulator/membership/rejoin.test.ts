@@ -4,9 +4,9 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type SimulatedNode, World } from '../../harness/simulated/simulator.ts'
-import { IS_RELEASE } from '../../helpers/scale.ts'
-import { statsIn } from '../../helpers/stats.ts'
+import { IS_RELEASE } from '../../support/scale.ts'
+import { type SimulatedNode, World } from '../../support/simulated/simulator.ts'
+import { statsIn } from '../../support/stats.ts'
 
 const MINUTE = 60_000
 /** The interval at which lost seeds are dialled, and Serf's reconnect interval. */

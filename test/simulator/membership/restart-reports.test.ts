@@ -10,7 +10,7 @@ import { test } from 'node:test'
 import type { Cluster, ClusterOptions } from 'folkmoot'
 import { type SimulatedProcess, type Simulation, simulate } from 'folkmoot/simulator'
 import { SeededRandom } from '../../../src/util/random.ts'
-import { scaled } from '../../helpers/scale.ts'
+import { scaled } from '../../support/scale.ts'
 
 const MEMBERS = 5
 const ROUNDS = 8

@@ -4,9 +4,9 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type SimulatedNode, World } from '../../harness/simulated/simulator.ts'
-import { utf8 } from '../../harness/text.ts'
-import { statsIn } from '../../helpers/stats.ts'
+import { type SimulatedNode, World } from '../../support/simulated/simulator.ts'
+import { statsIn } from '../../support/stats.ts'
+import { utf8 } from '../../support/text.ts'
 
 const MINUTE = 60_000
 

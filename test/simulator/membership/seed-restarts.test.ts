@@ -1,7 +1,7 @@
 /** Seeds that leave, and then restart or keep running. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type SimulatedNode, World } from '../../harness/simulated/simulator.ts'
+import { type SimulatedNode, World } from '../../support/simulated/simulator.ts'
 
 const MINUTE = 60_000
 const RETRY_INTERVAL_MS = 30_000

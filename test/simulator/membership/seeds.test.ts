@@ -5,7 +5,7 @@ import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import type { Cluster, ClusterOptions, UserEvent } from 'folkmoot'
 import { type SimulationOptions, simulate } from 'folkmoot/simulator'
-import { textOf } from '../../harness/text.ts'
+import { textOf } from '../../support/text.ts'
 
 const SEEDS = ['pool.example.org']
 

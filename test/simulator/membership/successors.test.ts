@@ -1,7 +1,7 @@
 /** Random histories in which a member's process is replaced. `successors.ts` has the rules. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { scaled } from '../../helpers/scale.ts'
+import { scaled } from '../../support/scale.ts'
 import { playSuccessors } from './successors.ts'
 
 test('a successor inherits no departure, and its own end is reported', async () => {

@@ -1,7 +1,7 @@
 /** `waitForJoin()` of a process whose name the seeds list at another address. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type SimulatedNode, World } from '../../harness/simulated/simulator.ts'
+import { type SimulatedNode, World } from '../../support/simulated/simulator.ts'
 
 /** Fastify gives a plugin this long. */
 const MAX_WAIT_MS = 10_000

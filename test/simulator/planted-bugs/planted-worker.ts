@@ -2,7 +2,7 @@
 import { register } from 'node:module'
 import { pathToFileURL } from 'node:url'
 import { parentPort, workerData } from 'node:worker_threads'
-import { modulePath } from '../../helpers/checkout.ts'
+import { modulePath } from '../../support/checkout.ts'
 import type { Finding, Search } from './planted-bugs.ts'
 
 const { replacement, trial, scenario, seeds, wanted }: Search = workerData

@@ -5,7 +5,7 @@ import type { Cluster } from 'folkmoot'
 import { type Presence, type PresenceChange, presence } from 'folkmoot/presence'
 import { type Simulation, simulate } from 'folkmoot/simulator'
 import { z } from 'zod'
-import { IS_RELEASE } from '../../helpers/scale.ts'
+import { IS_RELEASE } from '../../support/scale.ts'
 
 const TOPIC = 'folkmoot.presence/online'
 const INVALID_ARGUMENT = { code: 'ERR_INVALID_ARGUMENT' }

@@ -1,7 +1,7 @@
 /** The guarantees of presence under random faults. planted-bugs/ proves that the rules can fail. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { IS_RELEASE, SEED, scaled } from '../../helpers/scale.ts'
+import { IS_RELEASE, SEED, scaled } from '../../support/scale.ts'
 import { seedRange } from '../campaign/stored-seeds.ts'
 import { FAULT_NAMES, runPresence } from './run.ts'
 

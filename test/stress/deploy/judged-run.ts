@@ -1,8 +1,8 @@
 /** A run on the compiled sources, for tests. */
 import type { TestContext } from 'node:test'
 import { SeededRandom } from '../../../src/util/random.ts'
-import { folderOf } from '../../helpers/local.ts'
-import { SEED } from '../../helpers/scale.ts'
+import { folderOf } from '../../support/local.ts'
+import { SEED } from '../../support/scale.ts'
 import { judge } from './rules/index.ts'
 import { type RunOptions, run } from './run.ts'
 

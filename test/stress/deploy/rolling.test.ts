@@ -1,7 +1,7 @@
 /** One round of the scenario `rolling`. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { scaled } from '../../helpers/scale.ts'
+import { scaled } from '../../support/scale.ts'
 import { judgedRun } from './judged-run.ts'
 
 test('fails no call and loses no message while each process drains and restarts', async (t) => {

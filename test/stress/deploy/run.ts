@@ -1,7 +1,7 @@
 /** Plays steps on a deployment under traffic, and returns the history. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { SeededRandom } from '../../../src/util/random.ts'
-import { eventually } from '../../helpers/eventually.ts'
+import { eventually } from '../../support/eventually.ts'
 import { Deployment, type DeploymentOptions, type Slot } from './deployment.ts'
 import type { History } from './history.ts'
 import { readHistory } from './journal.ts'

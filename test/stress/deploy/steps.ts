@@ -1,7 +1,7 @@
 /** What can happen to a process under traffic. Each step ends with a running process in each slot. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Random } from '../../../src/util/random.ts'
-import { eventually } from '../../helpers/eventually.ts'
+import { eventually } from '../../support/eventually.ts'
 import type { Deployment, Slot } from './deployment.ts'
 
 export interface Stage {

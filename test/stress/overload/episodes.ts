@@ -2,10 +2,11 @@
  * The episodes of the overload scenarios. Each lasts until a number of seconds' worth of work is
  * done, so a busy machine makes it longer and not weaker.
  */
-import { slowestCheck } from '../../harness/overload/health-check.ts'
-import { freeze, wallClock } from '../../harness/processes/child-process.ts'
-import { memoryOf } from '../../harness/processes/process-cost.ts'
-import { eventually } from '../../helpers/eventually.ts'
+
+import { eventually } from '../../support/eventually.ts'
+import { slowestCheck } from '../../support/overload/health-check.ts'
+import { freeze, wallClock } from '../../support/processes/child-process.ts'
+import { memoryOf } from '../../support/processes/process-cost.ts'
 import { type Call, CONNECTIONS, type Run, type Traffic, UNPACED_CALLS } from './history.ts'
 import { type Build, type Member, PATIENCE_MS, Processes } from './processes.ts'
 import * as rules from './rules.ts'

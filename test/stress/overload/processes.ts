@@ -1,9 +1,9 @@
 /** The members of one episode, each in a process on loopback. */
 import { type ChildProcess, fork } from 'node:child_process'
-import { Calls, kill, killAtExit } from '../../harness/processes/child-process.ts'
-import { releasedLibrary } from '../../harness/released.ts'
-import { eventually } from '../../helpers/eventually.ts'
-import { LOAD_TOLERANT } from '../../helpers/local.ts'
+import { eventually } from '../../support/eventually.ts'
+import { LOAD_TOLERANT } from '../../support/local.ts'
+import { Calls, kill, killAtExit } from '../../support/processes/child-process.ts'
+import { releasedLibrary } from '../../support/released.ts'
 import type { Controls } from './application.ts'
 import { type MemoryCgroup, memoryCgroup } from './memory-cgroup.ts'
 

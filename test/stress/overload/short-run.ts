@@ -1,7 +1,7 @@
 /** An episode as a test: short, on the compiled sources, and judged without the clock. */
 import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
-import { scaled } from '../../helpers/scale.ts'
+import { scaled } from '../../support/scale.ts'
 import { type Episode, playEpisode } from './episodes.ts'
 
 export async function assertEpisode(t: TestContext, episode: Episode): Promise<void> {

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { createServer, type Server } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type * as Folkmoot from 'folkmoot'
-import { serveCalls } from '../../harness/processes/child-process.ts'
+import { serveCalls } from '../../support/processes/child-process.ts'
 import type { Workload } from './workloads.ts'
 
 const HELLO_TIMEOUT_MS = 60_000

@@ -1,5 +1,5 @@
 /** Plays each workload with a build, 0.5.0 and 0.6.0 at the same time, so that all meet the same load on the machine. */
-import { releasedLibrary } from '../../harness/released.ts'
+import { releasedLibrary } from '../../support/released.ts'
 import { Contestant } from './contestant.ts'
 import { type Outcome, type Verdict, verdictOf } from './rule.ts'
 import { describeWorkload, sendTimesOf, type Workload } from './workloads.ts'

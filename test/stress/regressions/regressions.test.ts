@@ -1,8 +1,8 @@
 /** The short form of the scenario `regressions`. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { withoutReleased } from '../../helpers/released.ts'
-import { SEED } from '../../helpers/scale.ts'
+import { withoutReleased } from '../../support/released.ts'
+import { SEED } from '../../support/scale.ts'
 import { playContest, tellingRounds } from './contest.ts'
 import { FIXED_WORKLOADS } from './workloads.ts'
 

@@ -1,6 +1,6 @@
 /** An application that uses every kind of call while other members come and go. Its heap must level off. */
 import { Cluster, type Threads } from 'folkmoot'
-import { freePort } from '../../helpers/networks/addresses.ts'
+import { freePort } from '../../support/networks/addresses.ts'
 import { ownHeldBytes } from '../own-heap.ts'
 import type { Scenario, StressPool } from '../pool.ts'
 

@@ -2,7 +2,7 @@
  * Members that come and go. Most exist as packets only. Some are real and live for a few seconds.
  */
 
-import { ChurningMembers, DIRECT_RECEIVERS, respondingSocket } from '../../harness/fake-members.ts'
+import { ChurningMembers, DIRECT_RECEIVERS, respondingSocket } from '../../support/fake-members.ts'
 import type { Scenario, StressPool } from '../pool.ts'
 import { FAKE_PREFIX, FolkmootMember, type HostProcess } from '../pool-members.ts'
 

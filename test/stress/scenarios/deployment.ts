@@ -1,5 +1,5 @@
 /** The program of the guide "Deployment" on an imitated container platform. */
-import { eventually } from '../../helpers/eventually.ts'
+import { eventually } from '../../support/eventually.ts'
 import { type Family, Platform, type Pod } from '../platform.ts'
 import type { Scenario, StressPool } from '../pool.ts'
 

@@ -1,5 +1,5 @@
 /** More user events than the processors can carry. Overload must not look like a failure. */
-import { formatNumber } from '../../harness/report/statistics.ts'
+import { formatNumber } from '../../support/report/statistics.ts'
 import { limitCpu } from '../cpu-quota.ts'
 import type { Scenario, StressPool } from '../pool.ts'
 

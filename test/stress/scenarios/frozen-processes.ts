@@ -3,7 +3,7 @@
  * SIGSTOP and SIGCONT.
  */
 
-import { wallClock } from '../../harness/processes/child-process.ts'
+import { wallClock } from '../../support/processes/child-process.ts'
 import type { Scenario, StressPool } from '../pool.ts'
 import type { PoolMember } from '../pool-members.ts'
 

@@ -3,7 +3,7 @@
  * members have confirmed it.
  */
 import { randomBytes } from 'node:crypto'
-import type { KeyStep } from '../../harness/processes/member-program.ts'
+import type { KeyStep } from '../../support/processes/member-program.ts'
 import type { Scenario, StressPool } from '../pool.ts'
 import type { PoolMember } from '../pool-members.ts'
 import { loss } from './network-faults.ts'

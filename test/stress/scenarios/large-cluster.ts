@@ -1,7 +1,7 @@
 /** A slow listener in a large cluster that changes all the time. It must cost neither acks nor memory. */
-import { memoryOf } from '../../harness/processes/process-cost.ts'
-import { growthOf } from '../../harness/report/statistics.ts'
-import { heldBy } from '../../helpers/processes/thread-memory.ts'
+import { memoryOf } from '../../support/processes/process-cost.ts'
+import { heldBy } from '../../support/processes/thread-memory.ts'
+import { growthOf } from '../../support/report/statistics.ts'
 import { type AckTimes, ackTimes } from '../ack-times.ts'
 import { Crowd } from '../crowd.ts'
 import type { Scenario, StressPool } from '../pool.ts'

@@ -1,6 +1,6 @@
 /** Faults that need a firewall: loss, flapping links and partitions. */
 
-import { wallClock } from '../../harness/processes/child-process.ts'
+import { wallClock } from '../../support/processes/child-process.ts'
 import { between } from '../network.ts'
 import type { Scenario, StressPool } from '../pool.ts'
 import type { PoolMember } from '../pool-members.ts'

@@ -1,6 +1,6 @@
 /** Agents of both kinds under random commands of both command lines. Every command must succeed. */
-import { wallClock } from '../../harness/processes/child-process.ts'
-import { type Program, run } from '../../helpers/processes/serf-agent.ts'
+import { wallClock } from '../../support/processes/child-process.ts'
+import { type Program, run } from '../../support/processes/serf-agent.ts'
 import type { Scenario, StressPool } from '../pool.ts'
 import { AgentMember } from '../pool-members.ts'
 import { newKey, oneKey } from './key-rotation.ts'

@@ -1,6 +1,6 @@
 /** The same workloads with this build and with earlier releases. */
 import { SeededRandom } from '../../../src/util/random.ts'
-import { during } from '../../harness/overload/loops.ts'
+import { during } from '../../support/overload/loops.ts'
 import type { Scenario, StressPool } from '../pool.ts'
 import { playContest, tellingRounds } from '../regressions/contest.ts'
 import { PATIENCE_MS } from '../regressions/contestant.ts'

@@ -1,6 +1,6 @@
 /** A web service on the packed package, judged by what its users and operators can observe. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { eventually } from '../../helpers/eventually.ts'
+import { eventually } from '../../support/eventually.ts'
 import type { Scenario, StressPool } from '../pool.ts'
 import type { Reporting } from '../service/application.ts'
 import { RULES } from '../service/contract.ts'

@@ -1,6 +1,6 @@
 /** Heavy traffic: user events and queries, and push/pulls of whole states. */
 import { connect } from 'node:net'
-import { stateOf } from '../../harness/messages.ts'
+import { stateOf } from '../../support/messages.ts'
 import type { Scenario, StressPool } from '../pool.ts'
 import type { PoolMember } from '../pool-members.ts'
 

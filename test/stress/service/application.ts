@@ -7,7 +7,7 @@ import { readSync } from 'node:fs'
 import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises'
 import Fastify from 'fastify'
 import type { Message } from 'folkmoot'
-import { serveCalls } from '../../harness/processes/child-process.ts'
+import { serveCalls } from '../../support/processes/child-process.ts'
 import { ownHeldBytes } from '../own-heap.ts'
 import {
   type Behavior,

@@ -1,7 +1,7 @@
 /** The faults of the scenario `service`. Each round plays all of `FAULTS`, with customers visiting. */
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { eventually } from '../../helpers/eventually.ts'
+import { eventually } from '../../support/eventually.ts'
 import type { Burst } from './contract.ts'
 import type { Customers } from './customers.ts'
 import type { Instance } from './instance.ts'

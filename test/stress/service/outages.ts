@@ -4,7 +4,7 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { eventually } from '../../helpers/eventually.ts'
+import { eventually } from '../../support/eventually.ts'
 import { between } from '../network.ts'
 import type { StressPool } from '../pool.ts'
 import type { Rule } from './contract.ts'

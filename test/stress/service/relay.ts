@@ -1,5 +1,5 @@
 /** Follows concurrent traces from an HTTP route through three processes. */
-import { eventually } from '../../helpers/eventually.ts'
+import { eventually } from '../../support/eventually.ts'
 import type { Fault } from './faults.ts'
 import type { RelaySpan } from './tracing.ts'
 

@@ -9,8 +9,8 @@ import type { Transition } from '../../../src/simulator/node/application.ts'
 import type { SeededRandom } from '../../../src/util/random.ts'
 import { STATE } from '../../../src/wire/message-types.ts'
 import { writeKeyRequest } from '../../../src/wire/messages/internal-queries.ts'
-import { type SimulatedNode, World } from '../../harness/simulated/simulator.ts'
-import { utf8 } from '../../harness/text.ts'
+import { type SimulatedNode, World } from '../../support/simulated/simulator.ts'
+import { utf8 } from '../../support/text.ts'
 import { Visitors } from './visitors.ts'
 
 const MINUTE = 60_000

@@ -1,8 +1,8 @@
 import type { NetworkNode, SimulatedStream, StreamReceiver } from '../../../src/simulator/network.ts'
 import { MESSAGE } from '../../../src/wire/message-types.ts'
-import { ChurningMembers, DIRECT_RECEIVERS, pingResponder } from '../../harness/fake-members.ts'
-import { claim } from '../../harness/messages.ts'
-import type { SimulatedNode, World } from '../../harness/simulated/simulator.ts'
+import { ChurningMembers, DIRECT_RECEIVERS, pingResponder } from '../../support/fake-members.ts'
+import { claim } from '../../support/messages.ts'
+import type { SimulatedNode, World } from '../../support/simulated/simulator.ts'
 
 /** Fake members that join and leave a simulated cluster all the time. */
 export class Visitors implements NetworkNode {

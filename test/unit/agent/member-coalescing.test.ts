@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import type { MemberKind } from '../../../src/agent/event-filters.ts'
 import { AgentCoalescer } from '../../../src/agent/member-coalescing.ts'
 import type { RpcMember } from '../../../src/agent/rpc/records.ts'
-import { rpcMember } from '../../helpers/member-record.ts'
+import { rpcMember } from '../../support/member-record.ts'
 
 const member = (name: string, tags: Record<string, string> = {}) => rpcMember(name, { tags })
 

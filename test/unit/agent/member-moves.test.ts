@@ -5,7 +5,7 @@ import type { MemberKind } from '../../../src/agent/event-filters.ts'
 import { AgentCoalescer } from '../../../src/agent/member-coalescing.ts'
 import { MemberMoves } from '../../../src/agent/member-moves.ts'
 import type { RpcMember } from '../../../src/agent/rpc/records.ts'
-import { rpcMember } from '../../helpers/member-record.ts'
+import { rpcMember } from '../../support/member-record.ts'
 
 const OLD = rpcMember('web', { port: 1 })
 const NEW = rpcMember('web', { port: 2 })

@@ -1,9 +1,9 @@
 /** The benchmark report: medians and ratios, plots, the page, and the comparison of two runs. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { compare } from '../../harness/report/compare.ts'
-import { page } from '../../harness/report/html.ts'
-import type { Plot, Report } from '../../harness/report/report.ts'
+import { compare } from '../../support/report/compare.ts'
+import { page } from '../../support/report/html.ts'
+import type { Plot, Report } from '../../support/report/report.ts'
 import {
   formatCell,
   growthOf,
@@ -12,9 +12,9 @@ import {
   ratios,
   slopeOf,
   spreadOf,
-} from '../../harness/report/statistics.ts'
-import { svg } from '../../harness/report/svg.ts'
-import { showTable, summaryTable } from '../../harness/report/terminal.ts'
+} from '../../support/report/statistics.ts'
+import { svg } from '../../support/report/svg.ts'
+import { showTable, summaryTable } from '../../support/report/terminal.ts'
 
 const PLOT: Plot = {
   name: 'plot',

@@ -8,7 +8,7 @@ import { MemberList } from '../../../src/client/members.ts'
 import type { MemberFilter } from '../../../src/cluster/event-types.ts'
 import { MemberSelection } from '../../../src/cluster/members/member-selection.ts'
 import { InvalidArgument } from '../../../src/errors/errors.ts'
-import { rpcMember } from '../../helpers/member-record.ts'
+import { rpcMember } from '../../support/member-record.ts'
 
 const record = (name: string, status = 'alive', tags: Record<string, string> = {}) =>
   rpcMember(name, { status, tags })

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { WaitingNotices } from '../../../src/dispatch/delivery/delivery.ts'
 import type { Connection, ConnectionChange, NameConflict } from '../../../src/mail/notices.ts'
-import { type SimulatedNode, World } from '../../harness/simulated/simulator.ts'
+import { type SimulatedNode, World } from '../../support/simulated/simulator.ts'
 
 const MINUTE = 60_000
 

@@ -9,7 +9,7 @@ import { SeedFunctions } from '../../../src/cluster/seed-functions.ts'
 import { ClusterClosed } from '../../../src/errors/errors.ts'
 import { JoinRefused } from '../../../src/index.ts'
 import { checkOptions } from '../../../src/options/options.ts'
-import { memberRecord } from '../../helpers/member-record.ts'
+import { memberRecord } from '../../support/member-record.ts'
 
 const SEED = '127.0.0.1:1'
 

@@ -11,7 +11,7 @@ import { withMethods } from '../../../src/mail/payload.ts'
 import { toBase64 } from '../../../src/options/encryption.ts'
 import { KEY_REFUSALS, Keyring } from '../../../src/wire/framing/keyring.ts'
 import { KEY_QUERIES, readKeyRequest, writeKeyResponse } from '../../../src/wire/messages/internal-queries.ts'
-import { memberRecord } from '../../helpers/member-record.ts'
+import { memberRecord } from '../../support/member-record.ts'
 
 const OLD = new Uint8Array(32).fill(1)
 const NEW = new Uint8Array(32).fill(2)

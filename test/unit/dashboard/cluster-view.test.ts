@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { ClusterView } from '../../../src/dashboard/cluster-view.ts'
 import type { Change, HistoryEntry } from '../../../src/mail/history-entry.ts'
 import { withMethods } from '../../../src/mail/payload.ts'
-import { memberRecord } from '../../helpers/member-record.ts'
+import { memberRecord } from '../../support/member-record.ts'
 
 function entry(name: string, change: Change, ago: number, accuser = ''): HistoryEntry {
   return { name, change, ago, accuser, incarnation: 1, confirmations: 0 }

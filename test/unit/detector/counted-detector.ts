@@ -10,9 +10,9 @@ import { parentPort } from 'node:worker_threads'
 import { checkOptions } from '../../../src/options/options.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
 import { DetectorRuntime } from '../../../workers/runtime/detector-runtime.ts'
-import { utf8 } from '../../harness/text.ts'
-import { addPeerUpdate } from '../../helpers/actors/peer-update.ts'
-import { statsIn } from '../../helpers/stats.ts'
+import { addPeerUpdate } from '../../support/actors/peer-update.ts'
+import { statsIn } from '../../support/stats.ts'
+import { utf8 } from '../../support/text.ts'
 
 const kinds: Record<string, number> = {}
 

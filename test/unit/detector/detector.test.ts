@@ -7,9 +7,9 @@ import { test } from 'node:test'
 import { makeCompound } from '../../../src/wire/framing/packet.ts'
 import { MESSAGE } from '../../../src/wire/message-types.ts'
 import { writeAck, writeIndirectPing, writeNack, writePing } from '../../../src/wire/messages/pings.ts'
-import { aliveMessage } from '../../harness/messages.ts'
-import { utf8 } from '../../harness/text.ts'
-import { LoneDetector } from '../../helpers/actors/detector-alone.ts'
+import { LoneDetector } from '../../support/actors/detector-alone.ts'
+import { aliveMessage } from '../../support/messages.ts'
+import { utf8 } from '../../support/text.ts'
 
 const NO_SOURCE = { sourceAddress: null, sourcePort: 0, sourceNode: utf8('') }
 

@@ -16,11 +16,11 @@ import { PacketReader, writePacket } from '../../../src/wire/framing/packet.ts'
 import { writeStream } from '../../../src/wire/framing/stream-writer.ts'
 import { MESSAGE } from '../../../src/wire/message-types.ts'
 import { writeAck, writePing } from '../../../src/wire/messages/pings.ts'
-import { utf8 } from '../../harness/text.ts'
-import { LoneDetector } from '../../helpers/actors/detector-alone.ts'
-import { addPeerUpdate } from '../../helpers/actors/peer-update.ts'
-import fc from '../../helpers/fast-check.ts'
-import { fromHex, memberlistVectors } from '../../helpers/vectors.ts'
+import { LoneDetector } from '../../support/actors/detector-alone.ts'
+import { addPeerUpdate } from '../../support/actors/peer-update.ts'
+import fc from '../../support/fast-check.ts'
+import { utf8 } from '../../support/text.ts'
+import { fromHex, memberlistVectors } from '../../support/vectors.ts'
 
 const keyOf = (number: number) => new Uint8Array(32).fill(number)
 const PING = writePing({

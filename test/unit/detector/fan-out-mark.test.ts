@@ -5,8 +5,8 @@ import { eachMessage, isFannedOut } from '../../../src/mail/message-batches.ts'
 import { makeCompound } from '../../../src/wire/framing/packet.ts'
 import { FAN_OUT_MARK } from '../../../src/wire/messages/fan-out-mark.ts'
 import { writeAck } from '../../../src/wire/messages/pings.ts'
-import { LoneDetector } from '../../helpers/actors/detector-alone.ts'
-import { userEvent } from '../../helpers/actors/gossip-alone.ts'
+import { LoneDetector } from '../../support/actors/detector-alone.ts'
+import { userEvent } from '../../support/actors/gossip-alone.ts'
 
 test('ignores the fan-out mark after a probe was acknowledged only over TCP', () => {
   const lone = new LoneDetector()

@@ -10,7 +10,7 @@ import {
 import type { ToGossip } from '../../../src/mail/mail.ts'
 import { eachMessage } from '../../../src/mail/message-batches.ts'
 import { Counters } from '../../../src/util/counters.ts'
-import { LoneDetector } from '../../helpers/actors/detector-alone.ts'
+import { LoneDetector } from '../../support/actors/detector-alone.ts'
 
 function queueOf(depth: number, waiting = 0) {
   const told: ToGossip[] = []

@@ -13,8 +13,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Worker } from 'node:worker_threads'
 import ts from 'typescript'
 import { writePing } from '../../../src/wire/messages/pings.ts'
-import { utf8 } from '../../harness/text.ts'
-import { checkout, modulePath } from '../../helpers/checkout.ts'
+import { checkout, modulePath } from '../../support/checkout.ts'
+import { utf8 } from '../../support/text.ts'
 
 const ENTRY = 'workers/detector.ts'
 

@@ -9,9 +9,9 @@ import { STALL_TAG } from '../../../src/options/reserved-tags.ts'
 import type { SimulatedNode } from '../../../src/simulator/node/node.ts'
 import { MESSAGE } from '../../../src/wire/message-types.ts'
 import { writePing } from '../../../src/wire/messages/pings.ts'
-import { World } from '../../harness/simulated/simulator.ts'
-import { utf8 } from '../../harness/text.ts'
-import { LoneDetector } from '../../helpers/actors/detector-alone.ts'
+import { LoneDetector } from '../../support/actors/detector-alone.ts'
+import { World } from '../../support/simulated/simulator.ts'
+import { utf8 } from '../../support/text.ts'
 
 const AFTER = 2_000
 

@@ -7,8 +7,8 @@ import { makeCompound } from '../../../src/wire/framing/packet.ts'
 import { MESSAGE } from '../../../src/wire/message-types.ts'
 import type { Body } from '../../../src/wire/messages/table-codec.ts'
 import { encodeTree } from '../../../src/wire/objects/encode.ts'
-import { LoneDetector } from '../../helpers/actors/detector-alone.ts'
-import { alive, dead, suspect } from '../../helpers/actors/gossip-alone.ts'
+import { LoneDetector } from '../../support/actors/detector-alone.ts'
+import { alive, dead, suspect } from '../../support/actors/gossip-alone.ts'
 
 /** The types of the messages that gossip got. */
 function overheard(lone: LoneDetector): number[] {

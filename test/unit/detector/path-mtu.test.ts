@@ -10,8 +10,8 @@ import { fillFrom, SeededRandom } from '../../../src/util/random.ts'
 import { makeCompound, PacketReader } from '../../../src/wire/framing/packet.ts'
 import { MESSAGE } from '../../../src/wire/message-types.ts'
 import { readPing, writeAck } from '../../../src/wire/messages/pings.ts'
-import { LoneDetector } from '../../helpers/actors/detector-alone.ts'
-import fc from '../../helpers/fast-check.ts'
+import { LoneDetector } from '../../support/actors/detector-alone.ts'
+import fc from '../../support/fast-check.ts'
 
 const FULL = 1_400
 const SAFE = 1_000

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { writeAck } from '../../../src/wire/messages/pings.ts'
-import { LoneDetector } from '../../helpers/actors/detector-alone.ts'
+import { LoneDetector } from '../../support/actors/detector-alone.ts'
 
 test('forgets the pings of a notice when the next one begins', () => {
   const lone = new LoneDetector()

@@ -9,7 +9,7 @@ import { compoundRoom } from '../../../src/wire/framing/framing.ts'
 import { PacketReader, writePacket } from '../../../src/wire/framing/packet.ts'
 import { MESSAGE } from '../../../src/wire/message-types.ts'
 import { writeAck } from '../../../src/wire/messages/pings.ts'
-import fc from '../../helpers/fast-check.ts'
+import fc from '../../support/fast-check.ts'
 
 const FRAMING = { compression: false, label: new Uint8Array(0) }
 const ACK = writeAck(1, null)

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { SequenceNumbers } from '../../../src/detector/pings.ts'
 import { SeededRandom } from '../../../src/util/random.ts'
 import { writeAck } from '../../../src/wire/messages/pings.ts'
-import { LoneDetector } from '../../helpers/actors/detector-alone.ts'
+import { LoneDetector } from '../../support/actors/detector-alone.ts'
 
 test('numbers pings from a random start, without 0', () => {
   const first = (seed: number) => new SequenceNumbers(new SeededRandom(seed)).next()

@@ -15,7 +15,7 @@ import {
 } from '../../../src/errors/errors.ts'
 import { deserializeError, serializeError } from '../../../src/errors/serialize.ts'
 import * as folkmoot from '../../../src/index.ts'
-import { modulePath } from '../../helpers/checkout.ts'
+import { modulePath } from '../../support/checkout.ts'
 
 const outcomes = [{ seed: 'a', addresses: ['10.0.0.1:7946'], reached: false, own: false, error: 'refused' }]
 const result = {

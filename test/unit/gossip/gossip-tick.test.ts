@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { eachMessage, eachOutgoing } from '../../../src/mail/message-batches.ts'
-import { alive, dead, hex, LoneGossip, OLD_VERSIONS, suspect } from '../../helpers/actors/gossip-alone.ts'
+import { alive, dead, hex, LoneGossip, OLD_VERSIONS, suspect } from '../../support/actors/gossip-alone.ts'
 
 const AT_ONCE = { extraGossipRounds: 200 }
 const EVENT = { type: 'user-event', name: 'deploy', payload: null, coalesce: false } as const

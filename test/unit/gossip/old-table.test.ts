@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MemberTable } from '../../../src/gossip/table/member-table.ts'
-import { alive, dead, LoneGossip, leaveIntent } from '../../helpers/actors/gossip-alone.ts'
+import { alive, dead, LoneGossip, leaveIntent } from '../../support/actors/gossip-alone.ts'
 
 const DEPARTED = 400
 const KEPT_MS = 600_000

@@ -10,7 +10,7 @@ import { EVENT, EventReader, STATUS } from '../../../src/mail/event-records.ts'
 import { LocalNode } from '../../../src/mail/local-node.ts'
 import type { ToDispatch } from '../../../src/mail/mail.ts'
 import { SeededRandom } from '../../../src/util/random.ts'
-import { utf8 } from '../../harness/text.ts'
+import { utf8 } from '../../support/text.ts'
 
 /** Two members that have just joined while join events are held. */
 function merging() {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Member } from '../../../src/mail/member.ts'
-import { memberRecord } from '../../helpers/member-record.ts'
+import { memberRecord } from '../../support/member-record.ts'
 import { numbers } from './scene.ts'
 import { linked, Script, watch } from './scripted.ts'
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ClusterOptions } from '../../../src/options/options.ts'
-import { type LinkProcess, LinkWorld } from '../../helpers/link-world.ts'
+import { type LinkProcess, LinkWorld } from '../../support/link-world.ts'
 import { KEY, MiB, NEW_KEY, never, numbers, resultOf, WITH_KEY } from './scene.ts'
 
 const pathsOf = ({ links }: LinkProcess) => links.describe().map(({ path }) => path)

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { InboundLink } from '../../../src/links/receiving/inbound-link.ts'
 import { Peer } from '../../../src/links/sending/peer.ts'
-import { type LinkProcess, LinkWorld } from '../../helpers/link-world.ts'
+import { type LinkProcess, LinkWorld } from '../../support/link-world.ts'
 import { numbers, pair, resultOf, WITH_KEY } from './scene.ts'
 
 /** The steps of `drain()` after the leave. */

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { InvalidArgument } from '../../../src/errors/errors.ts'
 import { encodeFrame, FRAME } from '../../../src/links/frames/protocol.ts'
 import type { FromRelay } from '../../../src/mail/mail.ts'
-import { LinkWorld } from '../../helpers/link-world.ts'
+import { LinkWorld } from '../../support/link-world.ts'
 import { MiB, numbers, pair, resultOf, WITH_KEY } from './scene.ts'
 import { accepted, inParts, linked, Script } from './scripted.ts'
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Peer } from '../../../src/links/sending/peer.ts'
 import type { Reply } from '../../../src/links/types.ts'
-import { LinkWorld } from '../../helpers/link-world.ts'
+import { LinkWorld } from '../../support/link-world.ts'
 import { KEY, NEW_KEY, never, numbers, pair, resultOf, tally, WITH_KEY } from './scene.ts'
 
 test('flushes until the receivers have read everything, for a second at most', async () => {

@@ -1,6 +1,6 @@
 /** Open-loop load on a responder whose handlers take virtual time. */
 import type { ClusterOptions } from '../../../src/options/options.ts'
-import { type LinkProcess, LinkWorld } from '../../helpers/link-world.ts'
+import { type LinkProcess, LinkWorld } from '../../support/link-world.ts'
 import { resultOf } from './scene.ts'
 
 /** The responder `b`, and callers with open links to it. */

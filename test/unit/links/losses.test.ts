@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { getEventListeners } from 'node:events'
 import { test } from 'node:test'
-import { LinkWorld } from '../../helpers/link-world.ts'
+import { LinkWorld } from '../../support/link-world.ts'
 import { KEY, MiB, NEW_KEY, never, pair, resultOf, WITH_KEY } from './scene.ts'
 
 function dropFirstConnection({ connections: [end] }: LinkWorld): void {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { budgetFor, MemoryBudget } from '../../../src/links/memory-budget.ts'
-import type { LinkProcess } from '../../helpers/link-world.ts'
+import type { LinkProcess } from '../../support/link-world.ts'
 import { service } from './load.ts'
 import { MiB, never, numbers, tally } from './scene.ts'
 

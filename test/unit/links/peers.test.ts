@@ -15,7 +15,7 @@ import { Request, type RequestCall } from '../../../src/links/sending/request.ts
 import type { Member } from '../../../src/mail/member.ts'
 import { IdMap } from '../../../src/util/id-map.ts'
 import { MAX_PROCESSES } from '../../../src/wire/messages/link-opener.ts'
-import { memberRecord } from '../../helpers/member-record.ts'
+import { memberRecord } from '../../support/member-record.ts'
 import { fake, KiB, MiB, sized, surroundings } from './parts.ts'
 import { hello } from './scripted.ts'
 

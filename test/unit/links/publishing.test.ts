@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { inspect } from 'node:util'
 import type { Message } from '../../../src/links/types.ts'
-import { LinkWorld } from '../../helpers/link-world.ts'
+import { LinkWorld } from '../../support/link-world.ts'
 import { MiB, never, numbers, pair } from './scene.ts'
 
 test('delivers to all handlers of the subscribers, in order, and sends nothing to others', async () => {

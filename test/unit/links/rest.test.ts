@@ -1,7 +1,7 @@
 /** Links without work set no timer but that of their keep-alives, and still notice what they must. */
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
-import { type LinkProcess, LinkWorld } from '../../helpers/link-world.ts'
+import { type LinkProcess, LinkWorld } from '../../support/link-world.ts'
 import { never, numbers, resultOf } from './scene.ts'
 
 const MINUTE_MS = 60_000

@@ -5,7 +5,7 @@ import type { Reply } from '../../../src/links/types.ts'
 import type { LinkOpener } from '../../../src/mail/commands.ts'
 import type { ClusterOptions } from '../../../src/options/options.ts'
 import { writeOffer } from '../../../src/wire/messages/link-opener.ts'
-import { type End, type Host, LinkWorld } from '../../helpers/link-world.ts'
+import { type End, type Host, LinkWorld } from '../../support/link-world.ts'
 
 export const MiB = 2 ** 20
 export const [KEY, NEW_KEY] = [1, 2].map((byte) => new Uint8Array(32).fill(byte))

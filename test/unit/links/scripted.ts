@@ -16,7 +16,7 @@ import {
 import type { Message, Reply, SubscribeOptions } from '../../../src/links/types.ts'
 import type { Member, MemberStatus } from '../../../src/mail/member.ts'
 import { readOffer, writeGreeting, writeProcesses } from '../../../src/wire/messages/link-opener.ts'
-import { type End, type LinkProcess, LinkWorld } from '../../helpers/link-world.ts'
+import { type End, type LinkProcess, LinkWorld } from '../../support/link-world.ts'
 import { resultOf } from './scene.ts'
 
 const NAMES = new Map<number, string>(Object.entries(FRAME).map(([name, type]) => [type, name]))

@@ -1,7 +1,7 @@
 /** A key stays with its process of a share for as long as that runs. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type LinkProcess, LinkWorld } from '../../helpers/link-world.ts'
+import { type LinkProcess, LinkWorld } from '../../support/link-world.ts'
 import { numbers, resultOf } from './scene.ts'
 
 async function share() {

@@ -1,7 +1,7 @@
 /** How a sender follows the processes of a shared member. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { LinkWorld } from '../../helpers/link-world.ts'
+import { LinkWorld } from '../../support/link-world.ts'
 import { numbers } from './scene.ts'
 import { type Acceptor, hello, linked, processes, Script } from './scripted.ts'
 

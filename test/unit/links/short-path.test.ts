@@ -4,7 +4,7 @@ import { type TestContext, test } from 'node:test'
 import { FRAME } from '../../../src/links/frames/protocol.ts'
 import type { Message } from '../../../src/links/types.ts'
 import { BORROWS_PAYLOADS } from '../../../src/mail/payload.ts'
-import { LinkWorld } from '../../helpers/link-world.ts'
+import { LinkWorld } from '../../support/link-world.ts'
 import { numbers, resultOf } from './scene.ts'
 
 /** Both members have a direct link to the other. `writes` lists the bytes from then on. */

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Link } from '../../../src/links/connection/link.ts'
-import { type End, LinkWorld } from '../../helpers/link-world.ts'
+import { type End, LinkWorld } from '../../support/link-world.ts'
 import { pair, resultOf, tally, WITH_KEY } from './scene.ts'
 
 /** Resets each connection on which one end has written nothing for 20 s. */

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { getEventListeners } from 'node:events'
 import { test } from 'node:test'
 import type { Messages, MessagesOptions } from '../../../src/links/types.ts'
-import { type LinkProcess, LinkWorld } from '../../helpers/link-world.ts'
+import { type LinkProcess, LinkWorld } from '../../support/link-world.ts'
 import { MiB, numbers, pair, tally } from './scene.ts'
 
 const SHARED = { share: '/run/folkmoot' }

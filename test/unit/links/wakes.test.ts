@@ -12,7 +12,7 @@ import type { Ledger } from '../../../src/links/sending/ledger.ts'
 import type { Peer } from '../../../src/links/sending/peer.ts'
 import type { Sender } from '../../../src/links/sending/sender.ts'
 import type { RequestOptions } from '../../../src/links/types.ts'
-import { memberRecord } from '../../helpers/member-record.ts'
+import { memberRecord } from '../../support/member-record.ts'
 import { fake, surroundings } from './parts.ts'
 
 function ending(fields: Partial<Peer> = {}, ledger: Partial<Ledger> = {}) {

@@ -1,7 +1,7 @@
 /** A busy publisher with many subscribers joins its writes, and nothing else waits for that. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { LinkWorld } from '../../helpers/link-world.ts'
+import { LinkWorld } from '../../support/link-world.ts'
 import { numbers } from './scene.ts'
 
 /** The network has no delay, so `delays` shows for how long the publisher has held each message. */

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type DeliveredState, foldEvents, isLegal, stateAfter } from '../../../src/mail/event-folding.ts'
 import { EVENT } from '../../../src/mail/event-records.ts'
-import fc from '../../helpers/fast-check.ts'
+import fc from '../../support/fast-check.ts'
 
 const {
   memberJoin: join,

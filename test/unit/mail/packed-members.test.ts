@@ -8,8 +8,8 @@ import { EVENT, EventReader, writeMemberRecord } from '../../../src/mail/event-r
 import { type MemberRecords, PackedMembers } from '../../../src/mail/packed-members.ts'
 import { SharedMembers, SharedSlab } from '../../../src/simulator/shared-members.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
-import { utf8 } from '../../harness/text.ts'
-import fc from '../../helpers/fast-check.ts'
+import fc from '../../support/fast-check.ts'
+import { utf8 } from '../../support/text.ts'
 
 function add(pack: ByteBuffer, row: number, incarnation: number, name = `member-${row}`): void {
   writeMemberRecord(pack, EVENT.memberJoin, {

@@ -5,7 +5,7 @@ import { Cluster } from '../../../src/index.ts'
 import { metricsOf } from '../../../src/metrics/metrics.ts'
 import { Counters, flatten } from '../../../src/util/counters.ts'
 import { Histogram, merged, quantile } from '../../../src/util/histogram.ts'
-import fc from '../../helpers/fast-check.ts'
+import fc from '../../support/fast-check.ts'
 
 test('estimates quantiles that are never too low and at most a fifth too high', () => {
   const values = fc.array(fc.double({ min: 0.001, max: 1_000_000, noNaN: true }), {

@@ -6,7 +6,7 @@ import { InvalidOption } from '../../../src/errors/errors.ts'
 import { DirectMessages } from '../../../src/gossip/events/direct-messages.ts'
 import { maxDirectMessageBytes } from '../../../src/options/encryption.ts'
 import { checkOptions } from '../../../src/options/options.ts'
-import { LoneGossip } from '../../helpers/actors/gossip-alone.ts'
+import { LoneGossip } from '../../support/actors/gossip-alone.ts'
 
 /** A key whose bytes and text can be recognised in any output. */
 const SECRET = new Uint8Array(16).fill(0xab)

@@ -1,7 +1,7 @@
 /** Messages over a local socket. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { bytesOf, FakeSocket, framesOf } from '../../helpers/fake-socket.ts'
+import { bytesOf, FakeSocket, framesOf } from '../../support/fake-socket.ts'
 
 test('frames arrive wherever the stream is split', () => {
   const messages = [{ type: 'first', bytes: Uint8Array.of(1, 2, 3) }, { state: 'second' }]

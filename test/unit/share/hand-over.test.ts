@@ -6,7 +6,7 @@ import { encodeTags } from '../../../src/wire/tags.ts'
 import { PROTOCOL } from '../../../workers/share/handshake.ts'
 import { HOST_ID } from '../../../workers/share/host-state.ts'
 import { replicaOf } from '../../../workers/share/member-state.ts'
-import { LoneHost, SELF } from '../../helpers/actors/lone-host.ts'
+import { LoneHost, SELF } from '../../support/actors/lone-host.ts'
 
 const EVENT: Command = { type: 'user-event', name: 'e', payload: null, coalesce: false }
 const QUERY: Command = {

@@ -7,7 +7,7 @@ import type { Reply } from '../../../src/mail/actor.ts'
 import type { Command, QueryRequest } from '../../../src/mail/commands.ts'
 import { PROTOCOL } from '../../../workers/share/handshake.ts'
 import { HOST_ID } from '../../../workers/share/host-state.ts'
-import { LoneHost, OK, SELF } from '../../helpers/actors/lone-host.ts'
+import { LoneHost, OK, SELF } from '../../support/actors/lone-host.ts'
 
 const LEAVE: Command = { type: 'leave' }
 const TOO_LARGE: Reply<unknown> = { ok: false, error: serializeError(new TagsTooLarge(600, 512)) }

@@ -9,10 +9,10 @@ import type { Placement } from '../../../workers/runtime/placement.ts'
 import { BUILD } from '../../../workers/share/handshake.ts'
 import { Host } from '../../../workers/share/host.ts'
 import { memberPath } from '../../../workers/share/rendezvous.ts'
-import { helloOf, OK, SELF } from '../../helpers/actors/lone-host.ts'
-import { bytesOf, FakeSocket } from '../../helpers/fake-socket.ts'
-import { folderOf } from '../../helpers/local.ts'
-import { onWindows } from '../../helpers/platform.ts'
+import { helloOf, OK, SELF } from '../../support/actors/lone-host.ts'
+import { bytesOf, FakeSocket } from '../../support/fake-socket.ts'
+import { folderOf } from '../../support/local.ts'
+import { onWindows } from '../../support/platform.ts'
 
 const settings = checkOptions({ share: 'web', nodeName: 'web' }, 'host')
 

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { VERSION } from '../../../src/util/version.ts'
 import { Processes, type Tags } from '../../../workers/share/processes.ts'
-import { checkout } from '../../helpers/checkout.ts'
+import { checkout } from '../../support/checkout.ts'
 
 function processesWith(...tags: Tags[]): Processes {
   const processes = new Processes()

@@ -20,10 +20,10 @@ import { QueryCursor } from '../../../src/wire/messages/queries.ts'
 import { PROTOCOL } from '../../../workers/share/handshake.ts'
 import { CLOCKS_BYTES } from '../../../workers/share/mail.ts'
 import { replicaOf } from '../../../workers/share/member-state.ts'
-import { SELF } from '../../helpers/actors/lone-host.ts'
-import { userEvent } from '../../helpers/actors/user-event.ts'
-import { checkout } from '../../helpers/checkout.ts'
-import { bytesOf } from '../../helpers/fake-socket.ts'
+import { SELF } from '../../support/actors/lone-host.ts'
+import { userEvent } from '../../support/actors/user-event.ts'
+import { checkout } from '../../support/checkout.ts'
+import { bytesOf } from '../../support/fake-socket.ts'
 
 /**
  * The fingerprint of each protocol. A released one may only gain what its first release ignores:

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
-import { type EventRecord, EventRule, type Observation } from '../../harness/simulated/event-rule.ts'
+import { type EventRecord, EventRule, type Observation } from '../../support/simulated/event-rule.ts'
 
 /** A history of observations, one millisecond apart. The process `a2` runs the member `a`. */
 class History {
@@ -121,6 +121,6 @@ test('throws if two events have the same ID', () => {
 
 test('imports nothing', () => {
   const extension = import.meta.url.slice(-2)
-  const file = new URL(`../../harness/simulated/event-rule.${extension}`, import.meta.url)
+  const file = new URL(`../../support/simulated/event-rule.${extension}`, import.meta.url)
   assert.doesNotMatch(readFileSync(file, 'utf8'), /^import /m)
 })

@@ -1,7 +1,7 @@
 /** Members that share a CPU wait for each other. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { World } from '../../harness/simulated/simulator.ts'
+import { World } from '../../support/simulated/simulator.ts'
 
 const MEMBERS = 8
 

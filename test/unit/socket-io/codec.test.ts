@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { pack } from 'msgpackr'
 import { decode, encode } from '../../../src/socket-io/codec.ts'
 import { TYPE } from '../../../src/socket-io/protocol.ts'
-import fc from '../../helpers/fast-check.ts'
+import fc from '../../support/fast-check.ts'
 
 const ID = 'process-00000001'
 

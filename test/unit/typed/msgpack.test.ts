@@ -6,7 +6,7 @@ import { z } from 'zod'
 import { Cluster, type Invalid, InvalidPayload, typed } from '../../../src/index.ts'
 import { codecChange } from '../../../src/typed/codec-changes.ts'
 import { msgpack } from '../../../src/typed/msgpack.ts'
-import fc from '../../helpers/fast-check.ts'
+import fc from '../../support/fast-check.ts'
 
 const RECORD = {
   version: '1.2.3',

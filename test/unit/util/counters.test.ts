@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { CappedNames, Counters, MAX_COUNTED_NAMES } from '../../../src/util/counters.ts'
-import { utf8 } from '../../harness/text.ts'
+import { utf8 } from '../../support/text.ts'
 
 test('counts the first hundred names separately, and all others together', () => {
   const counters = new Counters()

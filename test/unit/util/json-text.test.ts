@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { decodeText, parseJson } from '../../../src/util/json-text.ts'
-import { utf8 } from '../../harness/text.ts'
-import fc from '../../helpers/fast-check.ts'
+import fc from '../../support/fast-check.ts'
+import { utf8 } from '../../support/text.ts'
 
 const TEXT = '{\r\n  "city": "Zürich",\r\n  "sign": "🦉"\r\n}\r\n'
 

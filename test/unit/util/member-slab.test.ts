@@ -4,8 +4,8 @@ import { test } from 'node:test'
 import { SharedSlab } from '../../../src/simulator/shared-members.ts'
 import { NumberColumn } from '../../../src/util/columns.ts'
 import { MemberSlab } from '../../../src/util/member-slab.ts'
-import { utf8 } from '../../harness/text.ts'
-import fc from '../../helpers/fast-check.ts'
+import fc from '../../support/fast-check.ts'
+import { utf8 } from '../../support/text.ts'
 
 const NOTHING = new Uint8Array(0)
 

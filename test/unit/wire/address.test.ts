@@ -10,7 +10,7 @@ import {
   parseIp,
 } from '../../../src/wire/address.ts'
 import { isCovered, parseCidr } from '../../../src/wire/networks.ts'
-import fc from '../../helpers/fast-check.ts'
+import fc from '../../support/fast-check.ts'
 
 /** A text with its node name, host, IP address and port. Without them, the text is invalid. */
 const TABLE: readonly (readonly [text: string, name?: string, host?: string, ip?: string, port?: number])[] =

@@ -8,7 +8,7 @@ import { configure } from '../../../../src/agent/config/config.ts'
 import { agentFlags } from '../../../../src/agent/config/settings.ts'
 import { parseFlags } from '../../../../src/agent/go/flags.ts'
 import { readTags } from '../../../../src/dispatch/files/tags-file.ts'
-import { utf8 } from '../../../harness/text.ts'
+import { utf8 } from '../../../support/text.ts'
 
 const config = (args: string[], text = '{}') =>
   configure(

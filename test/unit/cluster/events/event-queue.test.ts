@@ -10,7 +10,7 @@ import { Mirror } from '../../../../src/cluster/members/mirror.ts'
 import { EVENT, STATUS, writeMemberRecord } from '../../../../src/mail/event-records.ts'
 import type { EventDelivery } from '../../../../src/mail/mail.ts'
 import { ByteBuffer } from '../../../../src/util/byte-buffer.ts'
-import { utf8 } from '../../../harness/text.ts'
+import { utf8 } from '../../../support/text.ts'
 
 const REST = { type: 'events', told: 'all', lagged: 0, folded: 0 } as const
 

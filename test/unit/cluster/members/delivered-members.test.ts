@@ -4,8 +4,8 @@ import { test } from 'node:test'
 import { RowOverlay } from '../../../../src/cluster/members/delivered-members.ts'
 import { EVENT, EventReader, writeMemberRecord } from '../../../../src/mail/event-records.ts'
 import { ByteBuffer } from '../../../../src/util/byte-buffer.ts'
-import { utf8 } from '../../../harness/text.ts'
-import fc from '../../../helpers/fast-check.ts'
+import fc from '../../../support/fast-check.ts'
+import { utf8 } from '../../../support/text.ts'
 
 function record(row: number, incarnation: number, memory: 'plain' | 'shared'): EventReader {
   const pack = new ByteBuffer()

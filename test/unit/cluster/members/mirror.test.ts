@@ -17,9 +17,9 @@ import type { Member } from '../../../../src/mail/member.ts'
 import { ByteBuffer } from '../../../../src/util/byte-buffer.ts'
 import { SeededRandom } from '../../../../src/util/random.ts'
 import { encodeTags } from '../../../../src/wire/tags.ts'
-import { utf8 } from '../../../harness/text.ts'
-import fc from '../../../helpers/fast-check.ts'
-import { memberRecord } from '../../../helpers/member-record.ts'
+import fc from '../../../support/fast-check.ts'
+import { memberRecord } from '../../../support/member-record.ts'
+import { utf8 } from '../../../support/text.ts'
 
 function record(
   kind: MemberEventKind,

@@ -4,8 +4,8 @@ import { test } from 'node:test'
 import { ownerOf, ownersOf as rankedOwners } from '../../../../src/cluster/members/owner.ts'
 import { Cluster } from '../../../../src/index.ts'
 import type { Member } from '../../../../src/mail/member.ts'
-import { eventually } from '../../../helpers/eventually.ts'
-import { memberRecord } from '../../../helpers/member-record.ts'
+import { eventually } from '../../../support/eventually.ts'
+import { memberRecord } from '../../../support/member-record.ts'
 
 const members = Array.from({ length: 10 }, (_, i) => memberRecord(`web-${i}`))
 const keys = Array.from({ length: 10_000 }, (_, i) => `user-${i}`)

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { RoundRobin } from '../../../../src/cluster/members/round-robin.ts'
 import type { Member } from '../../../../src/mail/member.ts'
-import { memberRecord } from '../../../helpers/member-record.ts'
+import { memberRecord } from '../../../support/member-record.ts'
 
 const listOf = (names: string): readonly Member[] => [...names].map((name) => memberRecord(name))
 const picked = (turns: RoundRobin, members: readonly Member[], times: number) =>

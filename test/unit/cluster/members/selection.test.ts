@@ -5,7 +5,7 @@ import { MemberSelection } from '../../../../src/cluster/members/member-selectio
 import { OwnerChanges } from '../../../../src/cluster/members/owner-changes.ts'
 import { InvalidArgument } from '../../../../src/errors/errors.ts'
 import type { Member } from '../../../../src/mail/member.ts'
-import { memberRecord } from '../../../helpers/member-record.ts'
+import { memberRecord } from '../../../support/member-record.ts'
 
 test('returns the same list for a filter, until 64 others were used', () => {
   const [selection, members] = [new MemberSelection(), [memberRecord('a'), memberRecord('b')]]

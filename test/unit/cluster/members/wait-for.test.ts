@@ -4,7 +4,7 @@ import { getEventListeners } from 'node:events'
 import { test } from 'node:test'
 import { MemberWaits } from '../../../../src/cluster/members/wait-for.ts'
 import { InvalidArgument } from '../../../../src/errors/errors.ts'
-import { memberRecord } from '../../../helpers/member-record.ts'
+import { memberRecord } from '../../../support/member-record.ts'
 
 test('resolves when enough members match, and then keeps nothing', async () => {
   const members = [memberRecord('a'), memberRecord('b', 'left')]

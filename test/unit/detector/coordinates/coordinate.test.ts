@@ -25,9 +25,9 @@ import {
   VIVALDI,
 } from '../../../../src/util/coordinate.ts'
 import { readCoordinate, writeCoordinate } from '../../../../src/wire/messages/coordinate.ts'
-import { checkout } from '../../../helpers/checkout.ts'
-import fc from '../../../helpers/fast-check.ts'
-import { fromHex, serfVectors, toHex } from '../../../helpers/vectors.ts'
+import { checkout } from '../../../support/checkout.ts'
+import fc from '../../../support/fast-check.ts'
+import { fromHex, serfVectors, toHex } from '../../../support/vectors.ts'
 
 const SECOND = 1_000_000_000
 const MILLISECOND = 1_000_000
@@ -307,7 +307,7 @@ interface Scenario {
 }
 
 const recording: { picksBase64: Record<string, string>; scenarios: Record<string, Scenario> } = JSON.parse(
-  readFileSync(join(checkout, 'test/helpers/vectors/serf-coordinate-sim.json'), 'utf8'),
+  readFileSync(join(checkout, 'test/support/vectors/serf-coordinate-sim.json'), 'utf8'),
 )
 
 /** The true round trips, in whole nanoseconds. */

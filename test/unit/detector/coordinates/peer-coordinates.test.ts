@@ -7,9 +7,9 @@ import { PacketReader } from '../../../../src/wire/framing/packet.ts'
 import { MESSAGE } from '../../../../src/wire/message-types.ts'
 import { readCoordinate, writeCoordinate } from '../../../../src/wire/messages/coordinate.ts'
 import { readAck, writeAck, writePing } from '../../../../src/wire/messages/pings.ts'
-import { World } from '../../../harness/simulated/simulator.ts'
-import { utf8 } from '../../../harness/text.ts'
-import { LoneDetector } from '../../../helpers/actors/detector-alone.ts'
+import { LoneDetector } from '../../../support/actors/detector-alone.ts'
+import { World } from '../../../support/simulated/simulator.ts'
+import { utf8 } from '../../../support/text.ts'
 
 const COORDINATE = { vector: [0.01, 0, 0, 0, 0, 0, 0, 0], error: 0.5, adjustment: 0, height: 1e-5 }
 

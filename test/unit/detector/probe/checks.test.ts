@@ -5,7 +5,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MESSAGE } from '../../../../src/wire/message-types.ts'
 import { writeAck } from '../../../../src/wire/messages/pings.ts'
-import { LoneDetector } from '../../../helpers/actors/detector-alone.ts'
+import { LoneDetector } from '../../../support/actors/detector-alone.ts'
 
 const HOUR = 3_600_000
 

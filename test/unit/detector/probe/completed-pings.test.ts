@@ -10,8 +10,8 @@ import { completedPings } from '../../../../src/cluster/network.ts'
 import { ActorExited, ClusterClosed } from '../../../../src/errors/errors.ts'
 import type { Command, CompletedPingBatch, DetectorCommand } from '../../../../src/mail/commands.ts'
 import { writeAck, writeNack } from '../../../../src/wire/messages/pings.ts'
-import { textOf, utf8 } from '../../../harness/text.ts'
-import { LoneDetector } from '../../../helpers/actors/detector-alone.ts'
+import { LoneDetector } from '../../../support/actors/detector-alone.ts'
+import { textOf, utf8 } from '../../../support/text.ts'
 
 /** The next answer to a command. */
 function told(lone: LoneDetector): CompletedPingBatch | undefined {

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MESSAGE } from '../../../../src/wire/message-types.ts'
 import { writeAck, writeIndirectPing } from '../../../../src/wire/messages/pings.ts'
-import { utf8 } from '../../../harness/text.ts'
-import { LoneDetector } from '../../../helpers/actors/detector-alone.ts'
+import { LoneDetector } from '../../../support/actors/detector-alone.ts'
+import { utf8 } from '../../../support/text.ts'
 
 const NO_SOURCE = { sourceAddress: null, sourcePort: 0, sourceNode: utf8('') }
 

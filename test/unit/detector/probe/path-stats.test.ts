@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { writeAck, writePing } from '../../../../src/wire/messages/pings.ts'
-import { utf8 } from '../../../harness/text.ts'
-import { LoneDetector } from '../../../helpers/actors/detector-alone.ts'
+import { LoneDetector } from '../../../support/actors/detector-alone.ts'
+import { utf8 } from '../../../support/text.ts'
 
 /** Answers the next probe after so many milliseconds. */
 function answer(lone: LoneDetector, after = 5): void {

@@ -4,8 +4,8 @@ import { test } from 'node:test'
 import { ProbeList } from '../../../../src/detector/probe/probe-list.ts'
 import type { PeerState } from '../../../../src/mail/message-batches.ts'
 import { SeededRandom } from '../../../../src/util/random.ts'
-import { utf8 } from '../../../harness/text.ts'
-import fc from '../../../helpers/fast-check.ts'
+import fc from '../../../support/fast-check.ts'
+import { utf8 } from '../../../support/text.ts'
 
 const ADDRESS = Uint8Array.of(10, 0, 0, 1)
 

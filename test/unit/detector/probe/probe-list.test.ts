@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ProbeList } from '../../../../src/detector/probe/probe-list.ts'
 import { SeededRandom } from '../../../../src/util/random.ts'
-import { utf8 } from '../../../harness/text.ts'
+import { utf8 } from '../../../support/text.ts'
 
 function ringOf(count: number, seed = 1): ProbeList {
   const ring = new ProbeList(new SeededRandom(seed))

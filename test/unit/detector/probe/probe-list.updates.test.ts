@@ -4,8 +4,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { PeerUpdateQueue, UPDATES_PER_SLICE } from '../../../../src/detector/probe/probe-list.ts'
 import { ByteBuffer } from '../../../../src/util/byte-buffer.ts'
-import { utf8 } from '../../../harness/text.ts'
-import { addPeerUpdate } from '../../../helpers/actors/peer-update.ts'
+import { addPeerUpdate } from '../../../support/actors/peer-update.ts'
+import { utf8 } from '../../../support/text.ts'
 
 function roster(from: number, count: number): Uint8Array {
   const pack = new ByteBuffer()

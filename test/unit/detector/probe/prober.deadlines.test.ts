@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MESSAGE } from '../../../../src/wire/message-types.ts'
 import { writeAck, writeNack } from '../../../../src/wire/messages/pings.ts'
-import { LoneDetector } from '../../../helpers/actors/detector-alone.ts'
+import { LoneDetector } from '../../../support/actors/detector-alone.ts'
 
 const JUNK = Uint8Array.of(MESSAGE.user, 1)
 

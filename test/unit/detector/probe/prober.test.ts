@@ -6,8 +6,8 @@ import { MESSAGE } from '../../../../src/wire/message-types.ts'
 import { writeSuspect } from '../../../../src/wire/messages/claim.ts'
 import { writeAck, writeNack } from '../../../../src/wire/messages/pings.ts'
 import { Writer } from '../../../../src/wire/msgpack/writer.ts'
-import { utf8 } from '../../../harness/text.ts'
-import { LoneDetector } from '../../../helpers/actors/detector-alone.ts'
+import { LoneDetector } from '../../../support/actors/detector-alone.ts'
+import { utf8 } from '../../../support/text.ts'
 
 const FRAMING = { compression: false, label: new Uint8Array(0) }
 

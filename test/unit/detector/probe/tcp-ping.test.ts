@@ -5,7 +5,7 @@ import { compress } from '../../../../src/wire/framing/lzw.ts'
 import { wrapCompressed } from '../../../../src/wire/framing/packet.ts'
 import { StreamReader } from '../../../../src/wire/framing/stream-reader.ts'
 import { writeAck } from '../../../../src/wire/messages/pings.ts'
-import { LoneDetector } from '../../../helpers/actors/detector-alone.ts'
+import { LoneDetector } from '../../../support/actors/detector-alone.ts'
 
 test('aborts a TCP response that decompresses without bound', (t) => {
   const lone = new LoneDetector()

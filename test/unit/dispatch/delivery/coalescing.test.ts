@@ -18,9 +18,9 @@ import type { EventDelivery, MirrorUpdate } from '../../../../src/mail/mail.ts'
 import { checkOptions } from '../../../../src/options/options.ts'
 import { ByteBuffer } from '../../../../src/util/byte-buffer.ts'
 import { encodeTags } from '../../../../src/wire/tags.ts'
-import { textOf, utf8 } from '../../../harness/text.ts'
-import { userEvent } from '../../../helpers/actors/user-event.ts'
-import fc from '../../../helpers/fast-check.ts'
+import { userEvent } from '../../../support/actors/user-event.ts'
+import fc from '../../../support/fast-check.ts'
+import { textOf, utf8 } from '../../../support/text.ts'
 
 const KINDS: Record<string, MemberEventKind> = {
   join: EVENT.memberJoin,

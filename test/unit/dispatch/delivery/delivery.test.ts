@@ -17,9 +17,9 @@ import {
 } from '../../../../src/mail/event-records.ts'
 import type { EventDelivery, MirrorUpdate } from '../../../../src/mail/mail.ts'
 import { ByteBuffer } from '../../../../src/util/byte-buffer.ts'
-import { utf8 } from '../../../harness/text.ts'
-import { userEvent } from '../../../helpers/actors/user-event.ts'
-import fc from '../../../helpers/fast-check.ts'
+import { userEvent } from '../../../support/actors/user-event.ts'
+import fc from '../../../support/fast-check.ts'
+import { utf8 } from '../../../support/text.ts'
 
 const STATUS_AFTER: Partial<Record<number, number>> = { [EVENT.memberFailed]: 4, [EVENT.memberLeave]: 3 }
 

@@ -14,8 +14,8 @@ import {
 import type { EventDelivery, MirrorUpdate } from '../../../../src/mail/mail.ts'
 import { ByteBuffer } from '../../../../src/util/byte-buffer.ts'
 import { ReceivedEvents } from '../../../../workers/share/received-events.ts'
-import { utf8 } from '../../../harness/text.ts'
-import { type Sender, userEvent } from '../../../helpers/actors/user-event.ts'
+import { type Sender, userEvent } from '../../../support/actors/user-event.ts'
+import { utf8 } from '../../../support/text.ts'
 
 const NO_COALESCING = {
   coalescePeriod: 0,

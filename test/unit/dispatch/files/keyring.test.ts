@@ -18,7 +18,7 @@ import {
   writeKeyRequest,
   writeKeyResponse,
 } from '../../../../src/wire/messages/internal-queries.ts'
-import { fromHex, serfVectors, toHex } from '../../../helpers/vectors.ts'
+import { fromHex, serfVectors, toHex } from '../../../support/vectors.ts'
 
 const K1 = new Uint8Array(32).fill(1)
 const K2 = new Uint8Array(16).fill(2)

@@ -6,8 +6,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { readKeyring, writeKeyring } from '../../../../src/dispatch/files/keyring.ts'
 import { readTags, writeTags } from '../../../../src/dispatch/files/tags-file.ts'
-import { textOf, utf8 } from '../../../harness/text.ts'
-import fc from '../../../helpers/fast-check.ts'
+import fc from '../../../support/fast-check.ts'
+import { textOf, utf8 } from '../../../support/text.ts'
 
 test('writes tags as Go does', () => {
   const tags = { role: 'web', 'a<b': '>&', b: 'Gruß\u2028', '': '', z: '"\\\n' }

@@ -8,9 +8,9 @@ import {
   SnapshotContent,
 } from '../../../../src/dispatch/files/snapshot-format.ts'
 import { fromLatin } from '../../../../src/util/bytes.ts'
-import { utf8 } from '../../../harness/text.ts'
-import fc from '../../../helpers/fast-check.ts'
-import { serfVectors } from '../../../helpers/vectors.ts'
+import fc from '../../../support/fast-check.ts'
+import { utf8 } from '../../../support/text.ts'
+import { serfVectors } from '../../../support/vectors.ts'
 
 function vector(name: string): string {
   const { text } = serfVectors.find((one) => one.name === name)?.decoded ?? {}

@@ -5,9 +5,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EVENT } from '../../../../src/mail/event-records.ts'
-import { utf8 } from '../../../harness/text.ts'
-import { LoneSnapshot, memberEvents, PATH, userEvents } from '../../../helpers/actors/snapshot-alone.ts'
-import fc from '../../../helpers/fast-check.ts'
+import { LoneSnapshot, memberEvents, PATH, userEvents } from '../../../support/actors/snapshot-alone.ts'
+import fc from '../../../support/fast-check.ts'
+import { utf8 } from '../../../support/text.ts'
 
 const addresses = (map: ReadonlyMap<string, string>) => Object.fromEntries(map)
 

@@ -6,8 +6,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EVENT, STATUS } from '../../../../src/mail/event-records.ts'
 import { encodeNameFilter, encodeTagFilter } from '../../../../src/wire/messages/query-filters.ts'
-import { textOf, utf8 } from '../../../harness/text.ts'
-import { LoneDispatch, QUERY } from '../../../helpers/actors/dispatch-alone.ts'
+import { LoneDispatch, QUERY } from '../../../support/actors/dispatch-alone.ts'
+import { textOf, utf8 } from '../../../support/text.ts'
 
 const respond = (lone: LoneDispatch, payload: string, { lamportTime, id } = QUERY) => {
   const outcome = lone.command({ type: 'respond', lamportTime, queryId: id, payload: utf8(payload) })

@@ -5,7 +5,7 @@ import { NameConflictVote } from '../../../../src/dispatch/queries/name-conflict
 import type { QueryHandlers } from '../../../../src/dispatch/queries/outgoing-queries.ts'
 import type { Notice } from '../../../../src/mail/notices.ts'
 import { writeConflictResponse } from '../../../../src/wire/messages/internal-queries.ts'
-import { utf8 } from '../../../harness/text.ts'
+import { utf8 } from '../../../support/text.ts'
 
 const OWN = { ip: '10.0.0.1', port: 7946 }
 const RIVAL = { ip: '10.0.0.2', port: 7946 }

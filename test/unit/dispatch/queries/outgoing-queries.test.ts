@@ -3,9 +3,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EVENT, STATUS } from '../../../../src/mail/event-records.ts'
 import { DEFAULT_REQUEST } from '../../../../src/simulator/node/queries.ts'
-import { textOf, utf8 } from '../../../harness/text.ts'
-import { answersOf, LoneDispatch } from '../../../helpers/actors/dispatch-alone.ts'
-import fc from '../../../helpers/fast-check.ts'
+import { answersOf, LoneDispatch } from '../../../support/actors/dispatch-alone.ts'
+import fc from '../../../support/fast-check.ts'
+import { textOf, utf8 } from '../../../support/text.ts'
 
 const pool = (lone: LoneDispatch, ...names: string[]) => lone.members(...names.map((name) => ({ name })))
 const heard = (lone: LoneDispatch) =>

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EVENT, STATUS } from '../../../../src/mail/event-records.ts'
-import { LoneDispatch } from '../../../helpers/actors/dispatch-alone.ts'
-import { LoneGossip } from '../../../helpers/actors/gossip-alone.ts'
+import { LoneDispatch } from '../../../support/actors/dispatch-alone.ts'
+import { LoneGossip } from '../../../support/actors/gossip-alone.ts'
 
 /** The addresses to which a query was sent again since the last call. */
 function again(lone: LoneDispatch): string[] {

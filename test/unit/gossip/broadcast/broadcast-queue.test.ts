@@ -3,8 +3,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { BroadcastQueue } from '../../../../src/gossip/broadcast/broadcast-queue.ts'
 import { ByteArena } from '../../../../src/util/bytes.ts'
-import { textOf, utf8 } from '../../../harness/text.ts'
-import fc from '../../../helpers/fast-check.ts'
+import fc from '../../../support/fast-check.ts'
+import { textOf, utf8 } from '../../../support/text.ts'
 
 const MANY = 1_000_000
 

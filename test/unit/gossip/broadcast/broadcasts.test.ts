@@ -16,7 +16,7 @@ import { checkOptions } from '../../../../src/options/options.ts'
 import { Counters } from '../../../../src/util/counters.ts'
 import { SeededRandom } from '../../../../src/util/random.ts'
 import { PacketReader } from '../../../../src/wire/framing/packet.ts'
-import fc from '../../../helpers/fast-check.ts'
+import fc from '../../../support/fast-check.ts'
 
 const FRAMING = { compression: false, label: new Uint8Array(0) }
 /** All messages wait for ticks. */

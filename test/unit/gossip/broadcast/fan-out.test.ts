@@ -5,8 +5,7 @@ import { eachMessage, eachOutgoing, isFannedOut } from '../../../../src/mail/mes
 import { makeCompound } from '../../../../src/wire/framing/packet.ts'
 import { FAN_OUT_MARK } from '../../../../src/wire/messages/fan-out-mark.ts'
 import { writeNack } from '../../../../src/wire/messages/pings.ts'
-import { utf8 } from '../../../harness/text.ts'
-import { LoneDetector } from '../../../helpers/actors/detector-alone.ts'
+import { LoneDetector } from '../../../support/actors/detector-alone.ts'
 import {
   alive,
   dead,
@@ -16,7 +15,8 @@ import {
   OLD_VERSIONS,
   suspect,
   userEvent,
-} from '../../../helpers/actors/gossip-alone.ts'
+} from '../../../support/actors/gossip-alone.ts'
+import { utf8 } from '../../../support/text.ts'
 
 /** A member at rest among so many others, for which it gossips events too. */
 function among(others: number, extraGossipRounds = 200): LoneGossip {

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { QueueTreap, type TreapItem } from '../../../../src/gossip/broadcast/queue-treap.ts'
-import fc from '../../../helpers/fast-check.ts'
+import fc from '../../../support/fast-check.ts'
 
 /** Counts how often its number is read, which measures the work of the treap. */
 class Item implements TreapItem<Item> {

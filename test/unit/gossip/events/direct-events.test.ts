@@ -5,8 +5,8 @@ import { Counters } from '../../../../src/util/counters.ts'
 import { PacketReader } from '../../../../src/wire/framing/packet.ts'
 import { MESSAGE, SERF } from '../../../../src/wire/message-types.ts'
 import { readUserEvent, UserEventCursor } from '../../../../src/wire/messages/user-events.ts'
-import { EventMember, numbered } from '../../../helpers/actors/event-member.ts'
-import { alive, OLD_VERSIONS } from '../../../helpers/actors/gossip-alone.ts'
+import { EventMember, numbered } from '../../../support/actors/event-member.ts'
+import { alive, OLD_VERSIONS } from '../../../support/actors/gossip-alone.ts'
 
 const LARGE_EVENTS = { userEventSizeLimit: 9_216 }
 

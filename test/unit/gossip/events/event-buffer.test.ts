@@ -4,8 +4,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SeenEvents } from '../../../../src/gossip/events/event-buffer.ts'
 import type { SeenEvent } from '../../../../src/mail/event-records.ts'
-import { utf8 } from '../../../harness/text.ts'
-import fc from '../../../helpers/fast-check.ts'
+import fc from '../../../support/fast-check.ts'
+import { utf8 } from '../../../support/text.ts'
 
 function event(name: string, payload: string | null): SeenEvent {
   const bytes = utf8(name + (payload ?? ''))

@@ -9,8 +9,8 @@ import {
   newest,
   numbered,
   sequence,
-} from '../../../helpers/actors/event-member.ts'
-import { userEvent } from '../../../helpers/actors/gossip-alone.ts'
+} from '../../../support/actors/event-member.ts'
+import { userEvent } from '../../../support/actors/gossip-alone.ts'
 
 /** Event `n` of `a` has the Lamport time `10 × n`. */
 const original = (seq: number) => numbered('a', seq, 7, 10 * seq)

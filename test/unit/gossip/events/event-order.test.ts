@@ -1,7 +1,6 @@
 /** Numbered user events arrive once and in sender order, and losses are reported in their place. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { utf8 } from '../../../harness/text.ts'
 import {
   answer,
   EventMember,
@@ -10,8 +9,9 @@ import {
   newest,
   numbered,
   sequence,
-} from '../../../helpers/actors/event-member.ts'
-import { userEvent } from '../../../helpers/actors/gossip-alone.ts'
+} from '../../../support/actors/event-member.ts'
+import { userEvent } from '../../../support/actors/gossip-alone.ts'
+import { utf8 } from '../../../support/text.ts'
 
 test('delivers events in the order of their numbers, and each once', () => {
   const member = new EventMember()

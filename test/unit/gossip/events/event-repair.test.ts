@@ -5,7 +5,6 @@ import { textOf } from '../../../../src/util/bytes.ts'
 import { SERF } from '../../../../src/wire/message-types.ts'
 import { newestEventsOf, readNewest, writeNewest } from '../../../../src/wire/messages/event-repair.ts'
 import { Reader } from '../../../../src/wire/msgpack/reader.ts'
-import { utf8 } from '../../../harness/text.ts'
 import {
   answer,
   EventMember,
@@ -13,8 +12,9 @@ import {
   newest,
   numbered,
   sequence,
-} from '../../../helpers/actors/event-member.ts'
-import { alive, dead, OLD_VERSIONS } from '../../../helpers/actors/gossip-alone.ts'
+} from '../../../support/actors/event-member.ts'
+import { alive, dead, OLD_VERSIONS } from '../../../support/actors/gossip-alone.ts'
+import { utf8 } from '../../../support/text.ts'
 
 /** A member that has these events of `a`. */
 function withEvents(...numbers: number[]): EventMember {

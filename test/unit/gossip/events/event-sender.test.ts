@@ -1,9 +1,9 @@
 /** Backpressure of userEvent(), and the flush before a shutdown. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { utf8 } from '../../../harness/text.ts'
-import { answer, EventMember, newest } from '../../../helpers/actors/event-member.ts'
-import { dead, userEvent } from '../../../helpers/actors/gossip-alone.ts'
+import { answer, EventMember, newest } from '../../../support/actors/event-member.ts'
+import { dead, userEvent } from '../../../support/actors/gossip-alone.ts'
+import { utf8 } from '../../../support/text.ts'
 
 const accepted = (member: EventMember, ids: number[]) => ids.filter((id) => member.replies.get(id)?.ok).length
 

@@ -8,7 +8,6 @@ import { newestEventsOf, readNewest, writeNewest } from '../../../../src/wire/me
 import { writePing } from '../../../../src/wire/messages/pings.ts'
 import { Reader } from '../../../../src/wire/msgpack/reader.ts'
 import { Writer } from '../../../../src/wire/msgpack/writer.ts'
-import { utf8 } from '../../../harness/text.ts'
 import {
   answer,
   EventMember,
@@ -17,7 +16,8 @@ import {
   newest,
   numbered,
   sequence,
-} from '../../../helpers/actors/event-member.ts'
+} from '../../../support/actors/event-member.ts'
+import { utf8 } from '../../../support/text.ts'
 
 const LONG_NAME = 'x'.repeat(1_025)
 const HUGE = 2 ** 48 + 1

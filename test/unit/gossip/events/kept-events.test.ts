@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { KeptEvents } from '../../../../src/gossip/events/kept-events.ts'
 import { SenderSequence } from '../../../../src/gossip/events/sender-sequence.ts'
-import { utf8 } from '../../../harness/text.ts'
-import { inState, numbered } from '../../../helpers/actors/event-member.ts'
+import { inState, numbered } from '../../../support/actors/event-member.ts'
+import { utf8 } from '../../../support/text.ts'
 
 test('finds the highest number that one sender had reached by a time, whatever the order of arrival', () => {
   const { others } = new KeptEvents()

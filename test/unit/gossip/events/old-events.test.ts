@@ -1,7 +1,7 @@
 /** The Lamport time before which events without a sequence number are ignored. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { LoneGossip } from '../../../helpers/actors/gossip-alone.ts'
+import { LoneGossip } from '../../../support/actors/gossip-alone.ts'
 
 /** An event clock that no member accepts. */
 const INVALID = Number.POSITIVE_INFINITY

@@ -10,10 +10,10 @@ import { MESSAGE } from '../../../../src/wire/message-types.ts'
 import { type QueryFields, writeRelay, writeResponse } from '../../../../src/wire/messages/queries.ts'
 import { encodeNameFilter } from '../../../../src/wire/messages/query-filters.ts'
 import { Writer } from '../../../../src/wire/msgpack/writer.ts'
-import { utf8 } from '../../../harness/text.ts'
-import { queryMessage } from '../../../helpers/actors/dispatch-alone.ts'
-import { alive, LoneGossip } from '../../../helpers/actors/gossip-alone.ts'
-import fc from '../../../helpers/fast-check.ts'
+import { queryMessage } from '../../../support/actors/dispatch-alone.ts'
+import { alive, LoneGossip } from '../../../support/actors/gossip-alone.ts'
+import fc from '../../../support/fast-check.ts'
+import { utf8 } from '../../../support/text.ts'
 
 const QUESTION: NewQuery = {
   name: 'uptime',

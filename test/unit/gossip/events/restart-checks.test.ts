@@ -3,8 +3,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { NewQuery } from '../../../../src/mail/mail.ts'
 import { eachOutgoing } from '../../../../src/mail/message-batches.ts'
-import { queryMessage } from '../../../helpers/actors/dispatch-alone.ts'
-import { LoneGossip } from '../../../helpers/actors/gossip-alone.ts'
+import { queryMessage } from '../../../support/actors/dispatch-alone.ts'
+import { LoneGossip } from '../../../support/actors/gossip-alone.ts'
 
 const QUERY: NewQuery = { name: 'q', payload: null, filters: null, flags: 0, relayFactor: 0, timeout: 1_000 }
 

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SendHistory } from '../../../../src/gossip/events/send-history.ts'
-import { marks } from '../../../helpers/actors/event-member.ts'
-import fc from '../../../helpers/fast-check.ts'
+import { marks } from '../../../support/actors/event-member.ts'
+import fc from '../../../support/fast-check.ts'
 
 const ALL = Number.POSITIVE_INFINITY
 

@@ -6,7 +6,6 @@ import type { RestoredState } from '../../../../src/mail/commands.ts'
 import { textOf } from '../../../../src/util/bytes.ts'
 import { newestEventsOf, writeNewest } from '../../../../src/wire/messages/event-repair.ts'
 import { markAsWaited } from '../../../../src/wire/messages/user-events.ts'
-import { utf8 } from '../../../harness/text.ts'
 import {
   answer,
   EventMember,
@@ -15,8 +14,9 @@ import {
   newest,
   numbered,
   sequence,
-} from '../../../helpers/actors/event-member.ts'
-import { alive, userEvent } from '../../../helpers/actors/gossip-alone.ts'
+} from '../../../support/actors/event-member.ts'
+import { alive, userEvent } from '../../../support/actors/gossip-alone.ts'
+import { utf8 } from '../../../support/text.ts'
 
 const SNAPSHOT: RestoredState = { memberTime: 1, eventTime: 20, queryTime: 1, members: [] }
 

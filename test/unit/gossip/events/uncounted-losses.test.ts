@@ -9,7 +9,7 @@ import {
   newest,
   numbered,
   sequence,
-} from '../../../helpers/actors/event-member.ts'
+} from '../../../support/actors/event-member.ts'
 
 const HOUR = 3_600_000
 const jobs = (count: number, ageMs: number) =>

@@ -4,9 +4,9 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { utf8 } from '../../../harness/text.ts'
-import { queryMessage } from '../../../helpers/actors/dispatch-alone.ts'
-import { alive, LoneGossip, userEvent } from '../../../helpers/actors/gossip-alone.ts'
+import { queryMessage } from '../../../support/actors/dispatch-alone.ts'
+import { alive, LoneGossip, userEvent } from '../../../support/actors/gossip-alone.ts'
+import { utf8 } from '../../../support/text.ts'
 
 const send = (lone: LoneGossip, name: string, payload: Uint8Array | null = null) =>
   lone.replies.get(lone.command({ type: 'user-event', name, payload, coalesce: false }))

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { WaitingEvent } from '../../../../src/gossip/events/waiting-event.ts'
 import { markAsWaited } from '../../../../src/wire/messages/user-events.ts'
-import { EventMember, numbered } from '../../../helpers/actors/event-member.ts'
-import { dead } from '../../../helpers/actors/gossip-alone.ts'
+import { EventMember, numbered } from '../../../support/actors/event-member.ts'
+import { dead } from '../../../support/actors/gossip-alone.ts'
 
 const EVENT = numbered('self', 1)
 

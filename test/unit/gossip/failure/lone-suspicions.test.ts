@@ -1,7 +1,7 @@
 /** Which suspects a node asks the other members about. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { alive, LoneGossip, suspect } from '../../../helpers/actors/gossip-alone.ts'
+import { alive, LoneGossip, suspect } from '../../../support/actors/gossip-alone.ts'
 
 const ROWS = Array.from({ length: 100 }, (_, i) => i + 1)
 

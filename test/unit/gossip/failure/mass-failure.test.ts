@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MassFailure } from '../../../../src/gossip/failure/mass-failure.ts'
-import { alive, LoneGossip, suspect } from '../../../helpers/actors/gossip-alone.ts'
+import { alive, LoneGossip, suspect } from '../../../support/actors/gossip-alone.ts'
 
 const NO_VERDICTS = { wakeAt: Number.POSITIVE_INFINITY, wake() {}, declare() {}, onAck() {} }
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Call } from '../../../../src/mail/mail.ts'
-import { alive, dead, LoneGossip, leaveIntent } from '../../../helpers/actors/gossip-alone.ts'
+import { alive, dead, LoneGossip, leaveIntent } from '../../../support/actors/gossip-alone.ts'
 
 const entry = (row: number, incarnation = 1) => alive({ incarnation, name: `m${row}`, port: 8_000 + row })
 

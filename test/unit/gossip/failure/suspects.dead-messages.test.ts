@@ -4,8 +4,8 @@ import { test } from 'node:test'
 import { MESSAGE } from '../../../../src/wire/message-types.ts'
 import { EVIDENCE, writeSuspect } from '../../../../src/wire/messages/claim.ts'
 import { Writer } from '../../../../src/wire/msgpack/writer.ts'
-import { utf8 } from '../../../harness/text.ts'
-import { alive, dead, LoneGossip, leaveIntent, suspect } from '../../../helpers/actors/gossip-alone.ts'
+import { alive, dead, LoneGossip, leaveIntent, suspect } from '../../../support/actors/gossip-alone.ts'
+import { utf8 } from '../../../support/text.ts'
 
 const REPORT = dead('peer', 5, 'other')
 const FAILED = ['failed peer failed']

@@ -11,9 +11,9 @@ import { MESSAGE } from '../../../../src/wire/message-types.ts'
 import { EVIDENCE, writeSuspect } from '../../../../src/wire/messages/claim.ts'
 import { writePing } from '../../../../src/wire/messages/pings.ts'
 import { Writer } from '../../../../src/wire/msgpack/writer.ts'
-import { textOf, utf8 } from '../../../harness/text.ts'
-import { alive, dead, hex, LoneGossip, leaveIntent, suspect } from '../../../helpers/actors/gossip-alone.ts'
-import { watchedBy } from '../../../helpers/actors/watched-by.ts'
+import { alive, dead, hex, LoneGossip, leaveIntent, suspect } from '../../../support/actors/gossip-alone.ts'
+import { watchedBy } from '../../../support/actors/watched-by.ts'
+import { textOf, utf8 } from '../../../support/text.ts'
 
 const ROW = 1
 

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { suspicionMin } from '../../../../src/gossip/table/protocol-rules.ts'
 import { makeCompound } from '../../../../src/wire/framing/packet.ts'
-import { alive, dead, hex, LoneGossip, OLD_VERSIONS, suspect } from '../../../helpers/actors/gossip-alone.ts'
-import { watchedBy } from '../../../helpers/actors/watched-by.ts'
+import { alive, dead, hex, LoneGossip, OLD_VERSIONS, suspect } from '../../../support/actors/gossip-alone.ts'
+import { watchedBy } from '../../../support/actors/watched-by.ts'
 
 const PEER_PORT = 7_001
 const THIRD_PORT = 7_003

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { CheckResult } from '../../../../src/mail/mail.ts'
-import { alive, dead, LoneGossip } from '../../../helpers/actors/gossip-alone.ts'
+import { alive, dead, LoneGossip } from '../../../support/actors/gossip-alone.ts'
 
 function withPeer(): LoneGossip {
   const lone = new LoneGossip()

@@ -4,7 +4,7 @@ import { followers, RingNeighbors } from '../../../../src/gossip/failure/watch-r
 import { MemberTable } from '../../../../src/gossip/table/member-table.ts'
 import { isActive, NODE_STATE } from '../../../../src/gossip/table/protocol-rules.ts'
 import { SeededRandom } from '../../../../src/util/random.ts'
-import { utf8 } from '../../../harness/text.ts'
+import { utf8 } from '../../../support/text.ts'
 
 const STATES = [NODE_STATE.alive, NODE_STATE.alive, NODE_STATE.suspect, NODE_STATE.dead]
 

@@ -10,8 +10,8 @@ import { isActive, NODE_STATE } from '../../../../src/gossip/table/protocol-rule
 import { SeededRandom } from '../../../../src/util/random.ts'
 import { writeStream } from '../../../../src/wire/framing/stream-writer.ts'
 import { writePing } from '../../../../src/wire/messages/pings.ts'
-import { utf8 } from '../../../harness/text.ts'
-import { alive, dead, LoneGossip, suspect } from '../../../helpers/actors/gossip-alone.ts'
+import { alive, dead, LoneGossip, suspect } from '../../../support/actors/gossip-alone.ts'
+import { utf8 } from '../../../support/text.ts'
 
 /** A table of members named by their numbers, each at the address that `hostOf` gives. */
 function tableOf(count: number, hostOf: (i: number) => number = (i) => i): MemberTable {

@@ -13,7 +13,7 @@ import type { Exchange, Findings } from '../../../../src/gossip/streams/exchange
 import type { PeerEntry } from '../../../../src/gossip/table/own-entry.ts'
 import { LocalNode } from '../../../../src/mail/local-node.ts'
 import type { ToDetector } from '../../../../src/mail/mail.ts'
-import { textOf, utf8 } from '../../../harness/text.ts'
+import { textOf, utf8 } from '../../../support/text.ts'
 
 const INTERVAL = 1_000
 const SEED = { ip: '10.0.0.1', port: 7946 }

@@ -1,7 +1,7 @@
 /** A ping for another name makes a Serf agent log a warning (`handleConn` in memberlist's `net.go`). */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { alive, dead, LoneGossip } from '../../../helpers/actors/gossip-alone.ts'
+import { alive, dead, LoneGossip } from '../../../support/actors/gossip-alone.ts'
 
 /** The ports that are dialled in 20 reconnect intervals. */
 function reconnects(lone: LoneGossip): number[] {

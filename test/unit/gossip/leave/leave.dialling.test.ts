@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { LoneGossip } from '../../../helpers/actors/gossip-alone.ts'
+import { LoneGossip } from '../../../support/actors/gossip-alone.ts'
 
 for (const how of ['command', 'stall'] as const) {
   test(`stops all dialling after a leave by ${how}`, () => {

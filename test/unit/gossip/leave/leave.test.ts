@@ -9,7 +9,6 @@ import { MESSAGE } from '../../../../src/wire/message-types.ts'
 import { writeLeave } from '../../../../src/wire/messages/user-events.ts'
 import { Writer } from '../../../../src/wire/msgpack/writer.ts'
 import { encodeTags } from '../../../../src/wire/tags.ts'
-import { utf8 } from '../../../harness/text.ts'
 import {
   alive,
   dead,
@@ -17,7 +16,8 @@ import {
   joinIntent,
   LoneGossip,
   leaveIntent,
-} from '../../../helpers/actors/gossip-alone.ts'
+} from '../../../support/actors/gossip-alone.ts'
+import { utf8 } from '../../../support/text.ts'
 
 const PEER = alive({ incarnation: 1, name: 'peer' })
 const OTHER = alive({ incarnation: 1, name: 'other', address: [127, 0, 0, 3] })

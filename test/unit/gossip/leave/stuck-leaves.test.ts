@@ -11,7 +11,7 @@ import {
   joinIntent,
   LoneGossip,
   leaveIntent,
-} from '../../../helpers/actors/gossip-alone.ts'
+} from '../../../support/actors/gossip-alone.ts'
 
 const PORT = 7_001
 const PEER = alive({ incarnation: 1, name: 'peer', port: PORT })

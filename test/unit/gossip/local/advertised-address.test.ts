@@ -7,7 +7,7 @@ import { test } from 'node:test'
 import { eachOutgoing } from '../../../../src/mail/message-batches.ts'
 import { Counters } from '../../../../src/util/counters.ts'
 import { PacketReader } from '../../../../src/wire/framing/packet.ts'
-import { alive, dead, hex, LoneGossip, suspect, withoutMark } from '../../../helpers/actors/gossip-alone.ts'
+import { alive, dead, hex, LoneGossip, suspect, withoutMark } from '../../../support/actors/gossip-alone.ts'
 
 const NAMED = { advertise: 'me.example.org', rejoin: { seeds: ['127.0.0.9'] } }
 

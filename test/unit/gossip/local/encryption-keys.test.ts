@@ -11,8 +11,8 @@ import { fillFrom, SeededRandom } from '../../../../src/util/random.ts'
 import type { Framing } from '../../../../src/wire/framing/framing.ts'
 import { StreamReader } from '../../../../src/wire/framing/stream-reader.ts'
 import { writeStream } from '../../../../src/wire/framing/stream-writer.ts'
-import { alive, LoneGossip } from '../../../helpers/actors/gossip-alone.ts'
-import { fromHex } from '../../../helpers/vectors.ts'
+import { alive, LoneGossip } from '../../../support/actors/gossip-alone.ts'
+import { fromHex } from '../../../support/vectors.ts'
 
 const keyOf = (number: number) => new Uint8Array(16).fill(number)
 /** A push/pull without members. */

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { alive, LoneGossip } from '../../../helpers/actors/gossip-alone.ts'
+import { alive, LoneGossip } from '../../../support/actors/gossip-alone.ts'
 
 function names(count: number, prefix = 'fake'): Uint8Array[] {
   return Array.from({ length: count }, (_, i) => {

@@ -10,7 +10,7 @@ import { checkOptions } from '../../../../src/options/options.ts'
 import { parseIp } from '../../../../src/wire/address.ts'
 import { Networks } from '../../../../src/wire/networks.ts'
 import { encodeTags } from '../../../../src/wire/tags.ts'
-import { alive, LoneGossip } from '../../../helpers/actors/gossip-alone.ts'
+import { alive, LoneGossip } from '../../../support/actors/gossip-alone.ts'
 
 const tagged = (tags: Record<string, string>): Uint8Array => encodeTags(tags, 5)
 const within = (networks: string[], ip: string): boolean => {

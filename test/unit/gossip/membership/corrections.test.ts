@@ -5,8 +5,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { eachOutgoing } from '../../../../src/mail/message-batches.ts'
-import { utf8 } from '../../../harness/text.ts'
-import { alive, dead, hex, LoneGossip, suspect } from '../../../helpers/actors/gossip-alone.ts'
+import { alive, dead, hex, LoneGossip, suspect } from '../../../support/actors/gossip-alone.ts'
+import { utf8 } from '../../../support/text.ts'
 
 const PEER = 7_001
 const THIRD = 7_003

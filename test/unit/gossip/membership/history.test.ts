@@ -6,7 +6,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { answerTo } from '../../../../src/cluster/actor-client.ts'
 import type { HistoryEntry } from '../../../../src/mail/history-entry.ts'
-import { alive, dead, LoneGossip, suspect } from '../../../helpers/actors/gossip-alone.ts'
+import { alive, dead, LoneGossip, suspect } from '../../../support/actors/gossip-alone.ts'
 
 function pool(): LoneGossip {
   const lone = new LoneGossip()

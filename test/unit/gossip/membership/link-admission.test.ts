@@ -5,8 +5,8 @@ import { writeStream } from '../../../../src/wire/framing/stream-writer.ts'
 import { writeOffer } from '../../../../src/wire/messages/link-opener.ts'
 import { writePing } from '../../../../src/wire/messages/pings.ts'
 import { encodeTags } from '../../../../src/wire/tags.ts'
-import { utf8 } from '../../../harness/text.ts'
-import { alive, dead, LoneGossip } from '../../../helpers/actors/gossip-alone.ts'
+import { alive, dead, LoneGossip } from '../../../support/actors/gossip-alone.ts'
+import { utf8 } from '../../../support/text.ts'
 
 const web = (env: string, incarnation: number) =>
   alive({ name: 'web', incarnation, meta: encodeTags({ env }, 5) })

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { queryMessage } from '../../../helpers/actors/dispatch-alone.ts'
+import { queryMessage } from '../../../support/actors/dispatch-alone.ts'
 import {
   alive,
   dead,
@@ -12,7 +12,7 @@ import {
   LoneGossip,
   leaveIntent,
   userEvent,
-} from '../../../helpers/actors/gossip-alone.ts'
+} from '../../../support/actors/gossip-alone.ts'
 
 const PEER = alive({ incarnation: 1, name: 'peer' })
 

@@ -10,8 +10,8 @@ import { STATE } from '../../../../src/wire/message-types.ts'
 import { Claim, readAlive } from '../../../../src/wire/messages/claim.ts'
 import { decodeStream } from '../../../../src/wire/objects/decode.ts'
 import { encodeTree } from '../../../../src/wire/objects/encode.ts'
-import { utf8 } from '../../../harness/text.ts'
-import { alive, dead, hex, LoneGossip, suspect, VERSIONS } from '../../../helpers/actors/gossip-alone.ts'
+import { alive, dead, hex, LoneGossip, suspect, VERSIONS } from '../../../support/actors/gossip-alone.ts'
+import { utf8 } from '../../../support/text.ts'
 
 const long = (...ip: number[]) => [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 255, 255, ...ip]
 const SHORT_PEER = [127, 0, 0, 2]

@@ -6,7 +6,6 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { eachOutgoing } from '../../../../src/mail/message-batches.ts'
 import { MESSAGE } from '../../../../src/wire/message-types.ts'
-import { utf8 } from '../../../harness/text.ts'
 import {
   type AliveFields,
   alive,
@@ -15,7 +14,8 @@ import {
   LoneGossip,
   suspect,
   VERSIONS,
-} from '../../../helpers/actors/gossip-alone.ts'
+} from '../../../support/actors/gossip-alone.ts'
+import { utf8 } from '../../../support/text.ts'
 
 const PEER = 2
 /** Messages stay in the queue until there is a peer to receive them, and nothing probes. */

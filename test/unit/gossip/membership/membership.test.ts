@@ -6,8 +6,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MESSAGE } from '../../../../src/wire/message-types.ts'
 import { Claim, readAlive } from '../../../../src/wire/messages/claim.ts'
-import { utf8 } from '../../../harness/text.ts'
-import { alive, dead, hex, LoneGossip, suspect } from '../../../helpers/actors/gossip-alone.ts'
+import { alive, dead, hex, LoneGossip, suspect } from '../../../support/actors/gossip-alone.ts'
+import { utf8 } from '../../../support/text.ts'
 
 const MAX_INCARNATION = 0xffff_fffe
 

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { alive, dead, LoneGossip, suspect } from '../../../helpers/actors/gossip-alone.ts'
+import { alive, dead, LoneGossip, suspect } from '../../../support/actors/gossip-alone.ts'
 
 const OLD = 7_001
 const NEW = 7_002

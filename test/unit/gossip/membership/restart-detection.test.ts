@@ -12,7 +12,7 @@ import {
   joinIntent,
   LoneGossip,
   leaveIntent,
-} from '../../../helpers/actors/gossip-alone.ts'
+} from '../../../support/actors/gossip-alone.ts'
 
 /** A cluster with a member that joined once, a minute ago. */
 function withPeer(): LoneGossip {

@@ -4,8 +4,8 @@ import { test } from 'node:test'
 import { MESSAGE } from '../../../../src/wire/message-types.ts'
 import { EVIDENCE, writeSuspect } from '../../../../src/wire/messages/claim.ts'
 import { Writer } from '../../../../src/wire/msgpack/writer.ts'
-import { utf8 } from '../../../harness/text.ts'
-import { alive, dead, hex, LoneGossip, leaveIntent, suspect } from '../../../helpers/actors/gossip-alone.ts'
+import { alive, dead, hex, LoneGossip, leaveIntent, suspect } from '../../../support/actors/gossip-alone.ts'
+import { utf8 } from '../../../support/text.ts'
 
 const [OLD, NEW, NEXT] = [7_001, 7_002, 7_003]
 const at = (port: number, incarnation: number) => alive({ incarnation, name: 'pod', port })

@@ -1,7 +1,7 @@
 /** The periodic push/pull notices that TCP fails to members that are alive. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { alive, dead, LoneGossip } from '../../../helpers/actors/gossip-alone.ts'
+import { alive, dead, LoneGossip } from '../../../support/actors/gossip-alone.ts'
 
 const WARNING = /cannot exchange state with 127\.0\.0\.2:8001, though it is alive: .*TCP/
 const FAILING = 'paths.without-tcp'

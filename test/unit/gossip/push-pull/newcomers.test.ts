@@ -8,8 +8,8 @@ import { STATE } from '../../../../src/wire/message-types.ts'
 import { writePushPullHeader, writePushPullNode } from '../../../../src/wire/messages/claim.ts'
 import { writePushPullState } from '../../../../src/wire/messages/push-pull-state.ts'
 import { Writer } from '../../../../src/wire/msgpack/writer.ts'
-import { utf8 } from '../../../harness/text.ts'
-import { LoneGossip, VERSIONS } from '../../../helpers/actors/gossip-alone.ts'
+import { LoneGossip, VERSIONS } from '../../../support/actors/gossip-alone.ts'
+import { utf8 } from '../../../support/text.ts'
 
 const MEMBERS = 5_000
 /** Members that need a closer look, by index. */

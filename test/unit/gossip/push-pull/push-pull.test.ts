@@ -13,7 +13,6 @@ import { type EventSlot, writePushPullState } from '../../../../src/wire/message
 import { Writer } from '../../../../src/wire/msgpack/writer.ts'
 import { decodeStream } from '../../../../src/wire/objects/decode.ts'
 import { encodeTags } from '../../../../src/wire/tags.ts'
-import { utf8 } from '../../../harness/text.ts'
 import {
   alive,
   dead,
@@ -22,7 +21,8 @@ import {
   leaveIntent,
   userEvent,
   VERSIONS,
-} from '../../../helpers/actors/gossip-alone.ts'
+} from '../../../support/actors/gossip-alone.ts'
+import { utf8 } from '../../../support/text.ts'
 
 interface Entry {
   name: string

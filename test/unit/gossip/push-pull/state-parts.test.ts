@@ -15,8 +15,8 @@ import {
 } from '../../../../src/wire/messages/claim.ts'
 import { Reader } from '../../../../src/wire/msgpack/reader.ts'
 import { Writer } from '../../../../src/wire/msgpack/writer.ts'
-import { textOf, utf8 } from '../../../harness/text.ts'
-import { alive, dead, LoneGossip, VERSIONS } from '../../../helpers/actors/gossip-alone.ts'
+import { alive, dead, LoneGossip, VERSIONS } from '../../../support/actors/gossip-alone.ts'
+import { textOf, utf8 } from '../../../support/text.ts'
 
 const META = 505
 

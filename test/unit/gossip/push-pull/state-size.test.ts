@@ -12,8 +12,8 @@ import { Compressor } from '../../../../src/wire/framing/lzw.ts'
 import { writePushPullNode } from '../../../../src/wire/messages/claim.ts'
 import { Writer } from '../../../../src/wire/msgpack/writer.ts'
 import { encodeTags } from '../../../../src/wire/tags.ts'
-import { utf8 } from '../../../harness/text.ts'
-import { checkout } from '../../../helpers/checkout.ts'
+import { checkout } from '../../../support/checkout.ts'
+import { utf8 } from '../../../support/text.ts'
 
 const MEBIBYTE = 2 ** 20
 

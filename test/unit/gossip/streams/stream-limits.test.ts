@@ -11,7 +11,7 @@ import {
 } from '../../../../src/gossip/streams/stream-limits.ts'
 import type { ToGossip } from '../../../../src/mail/mail.ts'
 import { encodeTree } from '../../../../src/wire/objects/encode.ts'
-import { LoneGossip } from '../../../helpers/actors/gossip-alone.ts'
+import { LoneGossip } from '../../../support/actors/gossip-alone.ts'
 
 const stream = (ip: string, received = 0, isSettled = false) => ({ ip, received, isSettled, isOver: false })
 

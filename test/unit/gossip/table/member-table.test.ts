@@ -5,8 +5,8 @@ import { MemberTable } from '../../../../src/gossip/table/member-table.ts'
 import { chooseRows, NodeList } from '../../../../src/gossip/table/node-list.ts'
 import { NODE_STATE } from '../../../../src/gossip/table/protocol-rules.ts'
 import { SeededRandom } from '../../../../src/util/random.ts'
-import { textOf, utf8 } from '../../../harness/text.ts'
-import fc from '../../../helpers/fast-check.ts'
+import fc from '../../../support/fast-check.ts'
+import { textOf, utf8 } from '../../../support/text.ts'
 
 const VERSIONS = Uint8Array.of(1, 5, 2, 2, 5, 5)
 const ADDRESS = Uint8Array.of(127, 0, 0, 1)

@@ -4,8 +4,8 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { alive, dead, LoneGossip, suspect } from '../../../helpers/actors/gossip-alone.ts'
-import fc from '../../../helpers/fast-check.ts'
+import { alive, dead, LoneGossip, suspect } from '../../../support/actors/gossip-alone.ts'
+import fc from '../../../support/fast-check.ts'
 
 type State = 'unknown' | 'alive' | 'suspect' | 'dead' | 'left'
 

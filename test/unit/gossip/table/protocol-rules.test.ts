@@ -13,7 +13,7 @@ import {
   suspicionLength,
   suspicionMin,
 } from '../../../../src/gossip/table/protocol-rules.ts'
-import { checkout } from '../../../helpers/checkout.ts'
+import { checkout } from '../../../support/checkout.ts'
 
 interface Scale {
   n: number
@@ -29,7 +29,7 @@ interface Total {
   totalMs: number
 }
 const vectors: { scale: Scale[]; suspicionTotalMs: Total[] } = JSON.parse(
-  readFileSync(join(checkout, 'test/helpers/vectors/memberlist-formulas.json'), 'utf8'),
+  readFileSync(join(checkout, 'test/support/vectors/memberlist-formulas.json'), 'utf8'),
 )
 
 test("computes memberlist's limits and periods for each recorded size", () => {

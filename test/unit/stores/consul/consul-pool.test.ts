@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import { InvalidOption } from '../../../../src/index.ts'
 import { consulPool } from '../../../../src/stores/consul/index.ts'
-import { checkout } from '../../../helpers/checkout.ts'
+import { checkout } from '../../../support/checkout.ts'
 
 const pool = (nodeName: string, datacenter = 'dc1') => consulPool({ datacenter, nodeName })
 

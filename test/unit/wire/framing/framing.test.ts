@@ -19,10 +19,10 @@ import { writeStream } from '../../../../src/wire/framing/stream-writer.ts'
 import { decodePacket, decodeStream } from '../../../../src/wire/objects/decode.ts'
 import { encodeTree } from '../../../../src/wire/objects/encode.ts'
 import type { Tree } from '../../../../src/wire/objects/types.ts'
-import { utf8 } from '../../../harness/text.ts'
-import fc from '../../../helpers/fast-check.ts'
-import { framingOf, sideOf, unsealed } from '../../../helpers/sealed-vectors.ts'
-import { fromHex, memberlistVectors, toHex } from '../../../helpers/vectors.ts'
+import fc from '../../../support/fast-check.ts'
+import { framingOf, sideOf, unsealed } from '../../../support/sealed-vectors.ts'
+import { utf8 } from '../../../support/text.ts'
+import { fromHex, memberlistVectors, toHex } from '../../../support/vectors.ts'
 
 const NACK = fromHex('0b81a55365714e6f01')
 const EAST = utf8('east')

@@ -12,9 +12,9 @@ import {
   type SealVersion,
   sealedLength,
 } from '../../../../src/wire/framing/keyring.ts'
-import { utf8 } from '../../../harness/text.ts'
-import fc from '../../../helpers/fast-check.ts'
-import { fromHex, toHex } from '../../../helpers/vectors.ts'
+import fc from '../../../support/fast-check.ts'
+import { utf8 } from '../../../support/text.ts'
+import { fromHex, toHex } from '../../../support/vectors.ts'
 
 const NOTHING = new Uint8Array(0)
 const VERSIONS = [0, 1] as const

@@ -5,14 +5,14 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { test } from 'node:test'
-import { modulePath } from '../../../helpers/checkout.ts'
+import { modulePath } from '../../../support/checkout.ts'
 
 const MEBIBYTE = 1024 * 1024
 
 test('allocates only a small multiple of the size of any datagram', (t) => {
   // With so much space for young objects, nothing is collected during one measurement.
   const flags = ['--expose-gc', '--min-semi-space-size=64', '--max-semi-space-size=64']
-  const script = modulePath('test/helpers/programs/large-inputs.ts')
+  const script = modulePath('test/support/programs/large-inputs.ts')
   const costs: { what: string; bytes: number; ms: number }[] = JSON.parse(
     execFileSync(process.execPath, [...flags, script], { encoding: 'utf8' }),
   )

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Compressor, compress, Decompressor, expand } from '../../../../src/wire/framing/lzw.ts'
-import fc from '../../../helpers/fast-check.ts'
-import { fromHex, toHex } from '../../../helpers/vectors.ts'
+import fc from '../../../support/fast-check.ts'
+import { fromHex, toHex } from '../../../support/vectors.ts'
 
 const TABLE: [plain: string, compressed: string][] = [
   ['', '000302'],

@@ -7,9 +7,9 @@ import { makeCompound, PacketReader, writePacket } from '../../../../src/wire/fr
 import { StreamReader, type StreamSide, type StreamStep } from '../../../../src/wire/framing/stream-reader.ts'
 import { MESSAGE } from '../../../../src/wire/message-types.ts'
 import { readAck, readPing } from '../../../../src/wire/messages/pings.ts'
-import { textOf, utf8 } from '../../../harness/text.ts'
-import { framingOf, sideOf } from '../../../helpers/sealed-vectors.ts'
-import { fromHex, inputVectors, memberlistVectors, toHex } from '../../../helpers/vectors.ts'
+import { framingOf, sideOf } from '../../../support/sealed-vectors.ts'
+import { textOf, utf8 } from '../../../support/text.ts'
+import { fromHex, inputVectors, memberlistVectors, toHex } from '../../../support/vectors.ts'
 
 const FRAMING: Framing = { compression: true, label: new Uint8Array(0) }
 

@@ -14,8 +14,8 @@ import {
   type Tree,
   toJson,
 } from '../../../../src/wire/index.ts'
-import { utf8 } from '../../../harness/text.ts'
-import { fromHex, inputVectors, toHex } from '../../../helpers/vectors.ts'
+import { utf8 } from '../../../support/text.ts'
+import { fromHex, inputVectors, toHex } from '../../../support/vectors.ts'
 
 function fieldsOf(tree: Tree | SerfTree): Body {
   assert.ok(tree.type === 'message' && tree.fields !== null, JSON.stringify(toJson(tree)))

@@ -55,8 +55,8 @@ import { decodePacket, decodeSerf, decodeStream } from '../../../../src/wire/obj
 import { encodeSerf, encodeTree } from '../../../../src/wire/objects/encode.ts'
 import { type SerfTree, stopsIn, type Tree, toJson } from '../../../../src/wire/objects/types.ts'
 import { decodeTags, encodeTags } from '../../../../src/wire/tags.ts'
-import { utf8 } from '../../../harness/text.ts'
-import { fromHex, memberlistVectors, serfVectors, toHex } from '../../../helpers/vectors.ts'
+import { utf8 } from '../../../support/text.ts'
+import { fromHex, memberlistVectors, serfVectors, toHex } from '../../../support/vectors.ts'
 
 /** Recordings that are not messages, with the test that covers them. */
 const ELSEWHERE: Record<string, string> = {

@@ -9,7 +9,7 @@ import {
 } from '../../../../workers/network/addresses.ts'
 import { Ipv6Zones } from '../../../../workers/network/ipv6-zones.ts'
 import { Udp } from '../../../../workers/network/udp.ts'
-import { imitate } from '../../../helpers/platform.ts'
+import { imitate } from '../../../support/platform.ts'
 
 const info = (address: string, name = '') => ({
   address,

@@ -8,11 +8,11 @@ import { test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import { Dns, familiesOf } from '../../../../workers/network/dns.ts'
-import { modulePath } from '../../../helpers/checkout.ts'
-import { FakeDns } from '../../../helpers/fake-dns.ts'
-import { folderOf } from '../../../helpers/local.ts'
-import { freshIp } from '../../../helpers/networks/addresses.ts'
-import { withoutMounts } from '../../../helpers/platform.ts'
+import { modulePath } from '../../../support/checkout.ts'
+import { FakeDns } from '../../../support/fake-dns.ts'
+import { folderOf } from '../../../support/local.ts'
+import { freshIp } from '../../../support/networks/addresses.ts'
+import { withoutMounts } from '../../../support/platform.ts'
 
 const many = Array.from({ length: 50 }, (_, i) => `10.1.0.${i + 1}`)
 

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { isInterface, isInternalBridge, stableAddress } from '../../../../workers/network/interfaces.ts'
-import { folderOf } from '../../../helpers/local.ts'
+import { folderOf } from '../../../support/local.ts'
 
 test('recognises bridges whose ports all stay inside this machine', (t) => {
   const folder = folderOf(t)

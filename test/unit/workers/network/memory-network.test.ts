@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Streams } from '../../../../src/mail/transport.ts'
 import { MemoryNetwork, type MemoryNetworkOptions } from '../../../../workers/network/memory-network.ts'
-import { eventually } from '../../../helpers/eventually.ts'
+import { eventually } from '../../../support/eventually.ts'
 
 interface Pair {
   near: Streams

@@ -6,10 +6,10 @@ import { type TestContext, test } from 'node:test'
 import { FileRequests } from '../../../../src/dispatch/files/file-requests.ts'
 import type { FileOutcome } from '../../../../src/mail/mail.ts'
 import { DiskFiles } from '../../../../workers/runtime/disk-files.ts'
-import { utf8 } from '../../../harness/text.ts'
-import { modulePath } from '../../../helpers/checkout.ts'
-import { folderOf } from '../../../helpers/local.ts'
-import { onWindows, withoutMounts } from '../../../helpers/platform.ts'
+import { modulePath } from '../../../support/checkout.ts'
+import { folderOf } from '../../../support/local.ts'
+import { onWindows, withoutMounts } from '../../../support/platform.ts'
+import { utf8 } from '../../../support/text.ts'
 
 function createFiles(t: TestContext) {
   const folder = folderOf(t)
@@ -80,7 +80,7 @@ test('reports errors with the code of the system', async (t) => {
 
 test('leaves a complete file after a crash if the file is a mount point', { skip: withoutMounts() }, (t) => {
   const { folder } = createFiles(t)
-  const program = modulePath('test/helpers/programs/mounted-files.ts')
+  const program = modulePath('test/support/programs/mounted-files.ts')
   const shown = execFileSync('unshare', ['--mount', process.execPath, program, folder], { encoding: 'utf8' })
   assert.deepEqual(JSON.parse(shown), {
     replaced: ['', 'new', ['file']],

@@ -15,7 +15,7 @@ import {
   PortMailbox,
   readPort,
 } from '../../../../workers/runtime/ports.ts'
-import { eventually } from '../../../helpers/eventually.ts'
+import { eventually } from '../../../support/eventually.ts'
 
 interface Note extends Mail {
   type: 'note'

@@ -1,0 +1,91 @@
+/**
+ * Released versions, for clusters with several versions. They are built from the history of the
+ * repository, and kept in the cache directory.
+ */
+import { execFileSync, spawnSync } from 'node:child_process'
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { cacheDirectory } from './cache.ts'
+import { IS_CI, IS_RELEASE } from './scale.ts'
+
+/** The commit of each version, oldest first. */
+export const RELEASES = {
+  '0.1.0': '4197819',
+  '0.2.0': 'b968f86',
+  '0.3.0': 'ad57405',
+  '0.4.0': 'c0875118',
+  '0.5.0': '061c3965e6c2a9eca3d54a8ca99ddb7535951a96',
+  '0.6.0': '0506646e9cc67f25234b2ec3be43713ae08b25fe',
+} as const
+export type Release = keyof typeof RELEASES
+
+/** The control of the benchmarks and of the stage `compatibility`. */
+export const PREVIOUS_RELEASE = '0.6.0' satisfies Release
+
+/** The releases with requests and published messages. Only the release run covers the oldest. */
+export const LINKED_RELEASES: readonly Release[] = IS_RELEASE
+  ? ['0.4.0', '0.5.0', '0.6.0']
+  : ['0.5.0', '0.6.0']
+
+const here = import.meta.dirname
+
+export const MISSING_COMMITS: readonly string[] = Object.values(RELEASES).filter(
+  (commit) => spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: here }).status !== 0,
+)
+
+/** For the option `skip` of a test. A shallow clone has no history to build from, which fails in CI. */
+export const withoutReleased: string | false =
+  MISSING_COMMITS.length > 0 &&
+  !IS_CI &&
+  `not in this clone: ${MISSING_COMMITS.join()}. The tests of clusters with several versions were SKIPPED`
+
+/** The directory of a built release, with `dist/` and, since 0.2.0, `lib/`. */
+export function releasedFolder(release: Release): string {
+  const commit = RELEASES[release]
+  if (MISSING_COMMITS.includes(commit))
+    throw new Error(`commit ${commit} is not in this clone: fetch the whole history`)
+  const cache = cacheDirectory('releases')
+  const folder = join(cache, commit)
+  const built = join(folder, 'dist', 'built')
+  if (existsSync(built)) return folder
+  mkdirSync(cache, { recursive: true })
+  // The folder gets its name when the build is complete, so that an interrupted or
+  // parallel build is not used.
+  const work = mkdtempSync(join(cache, 'building-'))
+  try {
+    const source = execFileSync('git', ['archive', commit], { cwd: rootOf(here), maxBuffer: 2 ** 28 })
+    execFileSync('tar', ['-x', '-C', work], { input: source })
+    build(work)
+    writeFileSync(join(work, 'dist', 'built'), '')
+    renameSync(work, folder)
+  } catch (error) {
+    // Another process may have been faster.
+    if (!existsSync(built)) throw error
+  } finally {
+    rmSync(work, { recursive: true, force: true })
+  }
+  return folder
+}
+
+/** The URL from which a process imports a built release, since 0.2.0. */
+export function releasedLibrary(release: Release): string {
+  return pathToFileURL(join(releasedFolder(release), 'lib', 'index.js')).href
+}
+
+/** Builds without type checks and declarations, which take most of the time. */
+function build(cwd: string): void {
+  const { scripts } = JSON.parse(readFileSync(join(cwd, 'package.json'), 'utf8'))
+  const npm = (...args: string[]) => execFileSync('npm', args, { cwd })
+  npm('ci', '--ignore-scripts', '--prefer-offline', '--no-audit', '--no-fund')
+  const unchecked = 'tsc --noCheck --declaration false --declarationMap false'
+  npm('exec', '--call', scripts.build.replace('tsc', unchecked))
+  // The native loader of Node.js 24 rejects the JSON import in the configuration of 0.2.0.
+  if (scripts.prepare?.startsWith('tsdown'))
+    npm('run', 'prepare', '--', '--no-dts', '--config-loader', 'unrun')
+}
+
+/** The root of the repository, since `git archive` packs the folder in which it is called. */
+function rootOf(folder: string): string {
+  return execFileSync('git', ['rev-parse', '--show-toplevel'], { cwd: folder, encoding: 'utf8' }).trim()
+}

@@ -1,0 +1,139 @@
+/** Debian's PostgreSQL and PgBouncer, on loopback addresses that no other test uses. */
+import { type ChildProcess, execFile, execFileSync, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { chownSync, existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import pg from 'pg'
+import { eventually } from '../eventually.ts'
+import { freePort, freshIp } from '../networks/addresses.ts'
+import { isRunning, killAtExit } from '../processes/child-process.ts'
+import { IS_CI } from '../scale.ts'
+import type { Scope } from './programs.ts'
+
+const VERSIONS = '/usr/lib/postgresql'
+const PGBOUNCER = '/usr/sbin/pgbouncer'
+/** Only the role `guarded` needs a password. */
+const ACCESS = 'host all guarded 127.0.0.0/8 scram-sha-256\nhost all all 127.0.0.0/8 trust\n'
+const newest = existsSync(VERSIONS) ? Math.max(...readdirSync(VERSIONS).map(Number)) : 0
+const programOf = (name: string) => join(VERSIONS, String(newest), 'bin', name)
+
+/** The `skip` option of a test that needs these servers. In CI a missing one is a failure. */
+export const WITHOUT_POSTGRES =
+  !IS_CI &&
+  !(existsSync(programOf('postgres')) && existsSync(PGBOUNCER)) &&
+  'postgresql or pgbouncer is not installed: their tests were SKIPPED'
+
+/** Neither server runs as root. */
+function account(): { uid?: number; gid?: number } {
+  if (process.getuid?.() !== 0) return {}
+  const id = (flag: string) => Number(execFileSync('id', [flag, 'postgres'], { encoding: 'utf8' }))
+  return { uid: id('-u'), gid: id('-g') }
+}
+
+export class PostgresServer {
+  readonly ip = freshIp()
+  readonly port: number
+  readonly #folder = mkdtempSync(join(tmpdir(), 'folkmoot-postgres-'))
+  readonly #options = { ...account(), cwd: this.#folder }
+  readonly #children: ChildProcess[] = []
+  #postmaster: ChildProcess | undefined
+  #databases = 0
+  #output = ''
+
+  private constructor(t: Scope, port: number) {
+    this.port = port
+    const { uid, gid } = this.#options
+    if (uid !== undefined && gid !== undefined) chownSync(this.#folder, uid, gid)
+    t.after(async () => {
+      await Promise.all(this.#children.map(quit))
+      rmSync(this.#folder, { recursive: true, force: true, maxRetries: 3 })
+    })
+  }
+
+  static async start(t: Scope): Promise<PostgresServer> {
+    const server = new PostgresServer(t, await freePort('127.0.0.1'))
+    const flags = ['-D', 'data', '-U', 'postgres', '-A', 'trust', '-E', 'UTF8', '--no-locale', '--no-sync']
+    await promisify(execFile)(programOf('initdb'), flags, server.#options)
+    writeFileSync(join(server.#folder, 'data', 'pg_hba.conf'), ACCESS)
+    await server.restart()
+    return server
+  }
+
+  url(database = 'postgres', user = 'postgres'): string {
+    return `postgres://${user}@${this.ip}:${this.port}/${database}`
+  }
+
+  /** Creates an empty database, and returns its name. */
+  async database(): Promise<string> {
+    const name = `test_${++this.#databases}`
+    await sql(this.url(), `CREATE DATABASE ${name}`)
+    return name
+  }
+
+  /** Stops it without a checkpoint, so that it has to recover as after a crash. */
+  async crash(): Promise<void> {
+    if (this.#postmaster !== undefined) await quit(this.#postmaster)
+  }
+
+  async restart(): Promise<void> {
+    const address = ['-h', this.ip, '-p', String(this.port), '-k', '']
+    const settings = ['-c', 'fsync=off', '-c', 'shared_buffers=16MB', '-c', 'max_connections=200']
+    this.#postmaster = this.#spawn(programOf('postgres'), ['-D', 'data', ...address, ...settings])
+    await this.#responds(this.url())
+  }
+
+  /** Starts PgBouncer in transaction mode, with two connections to the server. Returns its URL. */
+  async pooler(database: string): Promise<string> {
+    const port = await freePort(this.ip)
+    const settings = [
+      ...['[databases]', `${database} = host=${this.ip} port=${this.port}`],
+      ...['[pgbouncer]', `listen_addr = ${this.ip}`, `listen_port = ${port}`, 'unix_socket_dir ='],
+      ...['auth_type = trust', 'auth_file = users.txt'],
+      ...['pool_mode = transaction', 'default_pool_size = 2', 'server_login_retry = 1'],
+    ]
+    writeFileSync(join(this.#folder, `${port}.ini`), `${settings.join('\n')}\n`, { mode: 0o644 })
+    writeFileSync(join(this.#folder, 'users.txt'), '"postgres" ""\n', { mode: 0o644 })
+    this.#spawn(PGBOUNCER, [`${port}.ini`])
+    const url = `postgres://postgres@${this.ip}:${port}/${database}`
+    await this.#responds(url)
+    return url
+  }
+
+  #spawn(program: string, args: readonly string[]): ChildProcess {
+    const child = spawn(program, args, { ...this.#options, stdio: ['ignore', 'ignore', 'pipe'] })
+    killAtExit(child)
+    this.#children.push(child)
+    child.stderr.setEncoding('utf8').on('data', (text: string) => {
+      this.#output = (this.#output + text).slice(-3_000)
+    })
+    return child
+  }
+
+  async #responds(url: string): Promise<void> {
+    await eventually(
+      () => `${url} responds:\n${this.#output}`,
+      () => sql(url, 'SELECT 1').catch(() => undefined),
+    )
+  }
+}
+
+/** Unlike SIGKILL, this lets PostgreSQL end its processes and remove its shared memory. */
+async function quit(child: ChildProcess): Promise<void> {
+  if (!isRunning(child)) return
+  const ended = once(child, 'exit')
+  child.kill(child.spawnfile === PGBOUNCER ? 'SIGKILL' : 'SIGQUIT')
+  await ended
+}
+
+/** Runs one statement on a connection of its own, and returns the rows. */
+export async function sql(url: string, text: string): Promise<Record<string, unknown>[]> {
+  const client = new pg.Client(url).on('error', () => undefined)
+  try {
+    await client.connect()
+    return (await client.query(text)).rows
+  } finally {
+    await client.end()
+  }
+}
