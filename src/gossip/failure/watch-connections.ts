@@ -42,7 +42,7 @@ export type ToWatchConnections =
 interface Connection {
   readonly stream: number
   readonly watcher: Watcher
-  state: 'dialled' | 'answered' | 'settled'
+  state: 'dialled' | 'pinged' | 'answered' | 'settled'
   /** The deadline of the current state: a `dialled` connection then fails, and an `answered` one settles. */
   dueAt: number
 }
@@ -109,7 +109,10 @@ export class WatchConnections implements Actor<ToWatchConnections> {
         connection.state = 'settled'
         connection.dueAt = Number.POSITIVE_INFINITY
         this.#pauses.delete(keyOf(connection.watcher))
-      } else this.#fail(connection, now)
+      } else {
+        this.#sendCloseReason(connection, CLOSE_REASON.released)
+        this.#fail(connection, now)
+      }
     }
     this.#balance(now)
     this.wakeAt = this.#nextAt(now)
@@ -146,12 +149,14 @@ export class WatchConnections implements Actor<ToWatchConnections> {
 
   #onConnected(stream: number): void {
     const connection = this.#find(stream)
-    if (connection !== undefined) this.#streams.write(stream, connection.watcher.opener.slice())
+    if (connection === undefined) return
+    connection.state = 'pinged'
+    this.#streams.write(stream, connection.watcher.opener.slice())
   }
 
   #onAnswer(stream: number, now: number): void {
     const connection = this.#find(stream)
-    if (connection?.state !== 'dialled') return
+    if (connection?.state !== 'pinged') return
     connection.state = 'answered'
     connection.dueAt = now + MIN_OPEN_MS
   }
@@ -185,8 +190,13 @@ export class WatchConnections implements Actor<ToWatchConnections> {
   }
 
   #release(connection: Connection, closeReason: number = CLOSE_REASON.released): void {
-    if (connection.state !== 'dialled') this.#streams.write(connection.stream, Uint8Array.of(closeReason))
+    this.#sendCloseReason(connection, closeReason)
     this.#drop(connection)
+  }
+
+  /** A busy watcher may read the ping only after this member has given up on its response. */
+  #sendCloseReason({ stream, state }: Connection, closeReason: number): void {
+    if (state !== 'dialled') this.#streams.write(stream, Uint8Array.of(closeReason))
   }
 
   #drop({ stream, watcher }: Connection): void {

@@ -363,9 +363,9 @@ export class TcpStreams {
   #settle(stream: Stream, step: StreamStep): void {
     stream.isSettled = true
     this.#checkLength(stream)
-    const key = stream.reader?.key
+    const { reader } = stream
     stream.reader = undefined
-    if (stream.request === undefined) this.#serve(stream, step, key)
+    if (stream.request === undefined) this.#serve(stream, step, reader)
     else this.#conclude(stream, stream.request, step)
   }
 
@@ -379,7 +379,7 @@ export class TcpStreams {
   }
 
   /** Handles a message on a stream that a peer has opened. */
-  #serve(stream: Stream, step: StreamStep, key: Key | undefined): void {
+  #serve(stream: Stream, step: StreamStep, reader: StreamReader | undefined): void {
     const { counters, self } = this.#context
     if (self.isMuted && (step.kind === 'push-pull' || step.kind === 'ping')) {
       counters.add('drop.host-stalled')
@@ -389,7 +389,7 @@ export class TcpStreams {
       case 'push-pull':
         return this.#onMessage(step, stream)
       case 'ping':
-        this.#answerPing(stream, readPing(step.bytes, step.start, step.end), key)
+        this.#answerPing(stream, readPing(step.bytes, step.start, step.end), reader)
         return
       case 'user':
         if (step.payload.length > 0) this.#onMessage(step, stream)
@@ -405,17 +405,18 @@ export class TcpStreams {
     }
   }
 
-  #answerPing(stream: Stream, ping: Ping | undefined, key: Key | undefined): void {
+  #answerPing(stream: Stream, ping: Ping | undefined, reader: StreamReader | undefined): void {
     const { counters, framing, self } = this.#context
     if (ping === undefined || ping.sourceNode.length > MAX_PEER_NAME_BYTES) counters.add('drop.stream-ping')
     else if (!self.answersTo(ping.node)) counters.add('drop.ping-for-another')
     else if (ping.link !== undefined) {
       const { id, ip } = stream
-      if (this.onLink({ stream: id, ip, source: ping.sourceNode, offer: ping.link, key }))
+      if (this.onLink({ stream: id, ip, source: ping.sourceNode, offer: ping.link, key: reader?.key }))
         return void this.#open.delete(id)
     } else {
       this.#write(stream, writeStream(writeAck(ping.seqNo, null, true), framing, 'reply'))
-      if (ping.watch && this.#watch(stream, toLatin(ping.sourceNode))) return
+      // A member that has given up on this response has already sent its reason for closing.
+      if (ping.watch && !reader?.hasTrailingBytes && this.#watch(stream, toLatin(ping.sourceNode))) return
     }
     this.#finish(stream)
   }

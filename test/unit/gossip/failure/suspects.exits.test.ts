@@ -3,6 +3,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { CLOSE_REASON } from '../../../../src/gossip/streams/watched-streams.ts'
 import { NODE_STATE } from '../../../../src/gossip/table/protocol-rules.ts'
 import type { CheckResult } from '../../../../src/mail/mail.ts'
 import type { ClusterOptions } from '../../../../src/options/options.ts'
@@ -715,3 +716,23 @@ test('counts a refusal of a check that began before the connection closed', () =
   watcherSays(lone, 'a')
   assert.ok(hasFailed(lone))
 })
+
+for (const [form, options] of [
+  ['plain', {}],
+  ['encrypted', { encryptionKeys: [Buffer.alloc(32, 1).toString('base64')] }],
+] as const)
+  for (const [arrival, trailing, checks] of [
+    ['alone', [], [ROW]],
+    ['together with its release', [CLOSE_REASON.released], []],
+  ] as const)
+    test(`requests ${checks.length} checks at the close of a connection whose ${form} ping arrived ${arrival}`, () => {
+      const lone = cluster(options)
+      const source = { sourceAddress: null, sourcePort: 0, sourceNode: utf8('peer'), watch: true }
+      const ping = writePing({ seqNo: 1, node: utf8('self'), ...source })
+      const bytes = Uint8Array.of(...writeStream(ping, lone.gossip.context.framing, 'opener'), ...trailing)
+      lone.gossip.receive({ type: 'stream-accepted', stream: 1, ip: '10.0.0.1', port: 40_000 }, lone.now)
+      lone.gossip.receive({ type: 'stream-data', stream: 1, bytes }, lone.now)
+      checkedRows(lone)
+      end(lone)
+      assert.deepEqual(checkedRows(lone), checks)
+    })

@@ -155,3 +155,15 @@ test('closes all connections when this member has left', () => {
   assert.deepEqual(wires.held, [])
   assert.equal(wires.connections.wakeAt, Number.POSITIVE_INFINITY)
 })
+
+for (const [when, giveUp] of [
+  ['it does not respond in time', (wires: Wires) => wires.advance(10_000)],
+  ['it is no longer wanted', (wires: Wires) => wires.want()],
+] as const)
+  test(`releases a watcher that has only received the ping, when ${when}`, () => {
+    const wires = new Wires()
+    wires.want('1')
+    wires.connections.receive({ type: 'connected', stream: wires.streamTo('1') }, 0)
+    giveUp(wires)
+    assert.deepEqual(wires.released, ['1'])
+  })
