@@ -228,8 +228,6 @@ export class Checks implements TimedPart {
   }
 
   #findsMore(request: CheckRequest, running: Check): boolean {
-    if (request.isDirectOnly) return false
-    if (running.request?.isDirectOnly) return true
     return this.#countsRefusal(running.peer, request) && !this.#countsRefusal(running.peer, running.request)
   }
 
@@ -283,7 +281,6 @@ export class Checks implements TimedPart {
     const { row, instance } = peer
     const tried = this.#portTests.get(row)
     if (request !== undefined) check.pings.push(pings.send(peer, { onAck: () => this.#onAck(check) }))
-    if (request?.isDirectOnly) return
     this.#portTests.set(row, { instance, times: tried?.instance === instance ? tried.times + 1 : 1 })
     if (this.#mayPingOverTcp(peer)) this.#dial(check)
   }
@@ -304,7 +301,6 @@ export class Checks implements TimedPart {
     check.pause *= 2
     const seqNo = pings.send(peer, { onAck: () => this.#onAck(check) })
     check.pings.push(seqNo)
-    if (check.request?.isDirectOnly) return
     if (check.tcpPing?.hasFailed && !check.isRefused && this.#countsRefusal(peer, check.request))
       this.#dial(check)
     check.rounds += 1

@@ -15,7 +15,7 @@
  * The final check is the one at the end of a suspicion. In a large cluster, only the accusers and
  * watchers of a suspect run it without delay. The other members wait for their dead message or a
  * refutation, and check only if neither arrives. They also check a dead message that may be stale:
- * see `#isReliable`.
+ * see `#isReliable`. Under stress, such a message counts only as a suspicion: see `#isOnlySuspicion`.
  *
  * A member whose own timers run late extends these deadlines: see `util/lateness.ts`.
  */
@@ -229,13 +229,16 @@ export class Suspects implements TimedPart {
   onDeadMessage(claim: Claim, body: Uint8Array): void {
     const { members, clock, settings, broadcasts } = this.#context
     const row = members.find(claim.bytes, claim.nodeStart, claim.nodeEnd)
+    if (this.#isOnlySuspicion(row, claim)) {
+      this.#membership.applySuspect(claim)
+      return this.#membership.suspicions.limit(row, clock.now)
+    }
     if (!this.#needsCheck(row, claim) || !broadcasts.fits(body.length))
       return this.#membership.applyDead(claim)
     const suspect = this.#open(row)
     if (suspect.report === undefined) {
       suspect.report = { claim: copyOf(body), endsAt: clock.now + settings.probeTimeout }
-      // If every member checked each of many deaths in full, the checks would be a storm.
-      this.#sendCheck(row, broadcasts.churn.hasManySuspects)
+      this.#sendCheck(row)
       this.#plan(suspect)
     } else if (claim.incarnation > suspect.report.claim.incarnation) suspect.report.claim = copyOf(body)
   }
@@ -356,7 +359,7 @@ export class Suspects implements TimedPart {
     this.#membership.applySuspect(report.claim)
   }
 
-  #sendCheck(row: number, isDirectOnly = false): void {
+  #sendCheck(row: number): void {
     const { outbox, members, self, clock } = this.#context
     if (self.isMuted) return
     const hasClosed = this.#suspects.get(row)?.exit?.closedAt !== undefined
@@ -367,7 +370,6 @@ export class Suspects implements TimedPart {
       instance: members.instance.get(row),
       requestedAt: clock.now,
       isExitLikely,
-      ...(isDirectOnly && { isDirectOnly }),
     })
   }
 
@@ -428,6 +430,21 @@ export class Suspects implements TimedPart {
 
   // Dead messages
 
+  /**
+   * When a large cluster is under stress, a live member can miss the short check of a dead message,
+   * and the checks of all members add to the load. So a verdict that may be unchecked or stale counts
+   * only as a confirmed suspicion, whose final check a few members run.
+   */
+  #isOnlySuspicion(row: number, { bytes, fromStart, fromEnd, incarnation, evidenceKind }: Claim): boolean {
+    const { members, lateness, broadcasts } = this.#context
+    const isStressed = lateness.slackMs > 0 || broadcasts.churn.hasManySuspects
+    if (!isStressed || members.aliveCount <= MAX_CHECKING_MEMBERS || !this.#isPeer(row)) return false
+    if (incarnation < members.incarnation.get(row) || evidenceKind !== EVIDENCE.none) return false
+    const accuser = members.find(bytes, fromStart, fromEnd)
+    const isLeaving = accuser === row || members.status[row] === STATUS.leaving
+    return !isLeaving && !this.#isCredible(accuser)
+  }
+
   #needsCheck(row: number, claim: Claim): boolean {
     const { bytes, fromStart, fromEnd, incarnation, witnessStart, witnessEnd } = claim
     const { members, self, clock } = this.#context
@@ -448,16 +465,21 @@ export class Suspects implements TimedPart {
     return !this.#isReliable(row, members.find(bytes, fromStart, fromEnd))
   }
 
-  /**
-   * Whether a large cluster can rely on the accuser's own check. A Serf agent makes none, and the
-   * verdict of a member that has failed or just returned may date from a partition.
-   */
+  /** Whether a large cluster can rely on the accuser's own check. */
   #isReliable(row: number, accuser: number): boolean {
     const { members, clock } = this.#context
-    const { successors, suspicions } = this.#membership
-    if (members.aliveCount <= MAX_CHECKING_MEMBERS || members.state[accuser] !== NODE_STATE.alive)
-      return false
-    return hasLinks(members, accuser) && !successors.has(accuser) && suspicions.isEstablished(row, clock.now)
+    if (members.aliveCount <= MAX_CHECKING_MEMBERS || !this.#isCredible(accuser)) return false
+    return this.#membership.suspicions.isEstablished(row, clock.now)
+  }
+
+  /**
+   * A Serf agent makes no final check, and the verdict of a member that has failed or just returned
+   * may date from a partition.
+   */
+  #isCredible(accuser: number): boolean {
+    const { members } = this.#context
+    if (members.state[accuser] !== NODE_STATE.alive) return false
+    return hasLinks(members, accuser) && !this.#membership.successors.has(accuser)
   }
 
   #endOf(report: DeathReport): number {

@@ -17,10 +17,13 @@ interface Suspicion {
    * are kept. It is empty while only a peer's state has shown the suspicion.
    */
   readonly from: Set<string>
+  /** Its longest duration after it has timed out at another member, and otherwise `Infinity`. */
+  limitMs: number
 }
 
 /** The final check begins this many probe intervals before the end, but not in the first half. */
 const FINAL_CHECK_INTERVALS = 2
+const NO_LIMIT = Number.POSITIVE_INFINITY
 
 export interface SuspicionRules {
   probeInterval: number
@@ -114,7 +117,8 @@ export class SuspicionTimers {
     const expected = expectedConfirmations(suspicionMult, count)
     const min = suspicionMin(suspicionMult, count, probeInterval)
     const max = expected < 1 ? min : min * suspicionMaxTimeoutMult
-    const suspicion = { startedAt: now, min, max, expected, from: new Set(from === undefined ? [] : [from]) }
+    const accusers = new Set(from === undefined ? [] : [from])
+    const suspicion = { startedAt: now, min, max, expected, from: accusers, limitMs: NO_LIMIT }
     this.#byRow.set(row, suspicion)
     this.#plan(row, suspicion)
   }
@@ -142,11 +146,20 @@ export class SuspicionTimers {
     return true
   }
 
+  /** The suspicion has timed out at another member, so here it ends after the shortest timeout at the latest. */
+  limit(row: number, now: number): void {
+    const suspicion = this.#byRow.get(row)
+    if (suspicion?.limitMs !== NO_LIMIT) return
+    suspicion.limitMs = now - suspicion.startedAt + suspicion.min
+    this.#plan(row, suspicion)
+  }
+
   /** The suspect has responded, so its timer begins anew. */
   renew(row: number, now: number): void {
     const suspicion = this.#byRow.get(row)
     if (suspicion === undefined) return
     suspicion.startedAt = now
+    suspicion.limitMs = NO_LIMIT
     // The map has the oldest first.
     this.#byRow.delete(row)
     this.#byRow.set(row, suspicion)
@@ -187,8 +200,8 @@ export class SuspicionTimers {
     return this.#endOf(suspicion) - leadMs
   }
 
-  #endOf({ startedAt, min, max, from, expected }: Suspicion): number {
+  #endOf({ startedAt, min, max, from, expected, limitMs }: Suspicion): number {
     const possible = Math.min(expected, Math.max(1, this.#confirmers))
-    return startedAt + suspicionLength(min, max, Math.max(0, from.size - 1), possible)
+    return startedAt + Math.min(limitMs, suspicionLength(min, max, Math.max(0, from.size - 1), possible))
   }
 }

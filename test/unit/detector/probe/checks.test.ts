@@ -189,23 +189,6 @@ test('tries the port of each member in a small cluster until it has answered', (
   assert.deepEqual([silent, '10.0.0.2', '10.0.0.3'].map(dialled), [5, 1, 1])
 })
 
-test('uses neither relays nor TCP in a direct check', () => {
-  const one = lone()
-  const dialled = one.dialled.length
-  one.mail({ type: 'check', row: 1, instance: 1, requestedAt: 0, isExitLikely: false, isDirectOnly: true })
-  one.advance(2_100)
-  assert.deepEqual(new Set(one.sent().map(({ type }) => type)), new Set([MESSAGE.ping]))
-  assert.deepEqual([results(one), one.dialled.length], [['1 silent'], dialled])
-})
-
-test('replaces a direct check when a full one is requested', () => {
-  const one = lone()
-  const dialled = one.dialled.length
-  one.mail({ type: 'check', row: 1, instance: 1, requestedAt: 0, isExitLikely: false, isDirectOnly: true })
-  check(one)
-  assert.equal(one.dialled.length, dialled + 1)
-})
-
 test('counts the ack of a ping from before this process was stopped', () => {
   const one = lone(1_000)
   check(one)

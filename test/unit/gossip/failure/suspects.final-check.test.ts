@@ -1,6 +1,6 @@
 /** The end of a suspicion: which members check the suspect, and what an ack changes. */
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { describe, test } from 'node:test'
 import { suspicionMin } from '../../../../src/gossip/table/protocol-rules.ts'
 import { makeCompound } from '../../../../src/wire/framing/packet.ts'
 import { alive, dead, hex, LoneGossip, OLD_VERSIONS, suspect } from '../../../support/actors/gossip-alone.ts'
@@ -224,13 +224,40 @@ test('checks a dead message that follows its suspicion closely', () => {
   assert.deepEqual([hasFailed(lone, `m${unwatched}`), checksOf(lone, unwatched)], [false, 1])
 })
 
-test('checks a dead message by direct pings alone while many members are suspected', () => {
-  const { lone, rows, accuse } = clusterOf(40)
-  for (const row of rows.slice(0, 8)) accuse(row)
-  lone.receive(dead('m20', 1, 'x'))
-  const check = lone.toDetector.findLast(({ type }) => type === 'check')
-  assert.ok(check?.type === 'check' && check.row === 20 && check.isDirectOnly)
-})
+type Cluster = ReturnType<typeof clusterOf>
+
+for (const [stress, begin] of [
+  ['many members are suspected', ({ rows, accuse }: Cluster) => rows.slice(-8).map((row) => accuse(row))],
+  ['its own timers run late', ({ lone }: Cluster) => lone.wakeLate(200)],
+] as const)
+  describe(`the dead message of a Serf agent, while ${stress}`, () => {
+    function reported() {
+      const cluster = clusterOf(40)
+      cluster.lone.receive(alive({ incarnation: 1, name: 'x', versions: OLD_VERSIONS }))
+      begin(cluster)
+      cluster.lone.receive(dead(`m${cluster.unwatched}`, 1, 'x'))
+      return { ...cluster, name: `m${cluster.unwatched}` }
+    }
+
+    test('causes no check', () => {
+      const { lone, unwatched } = reported()
+      assert.equal(checksOf(lone, unwatched), 0)
+    })
+
+    test('does not fail a member whose refutation takes five seconds', () => {
+      const { lone, name, unwatched } = reported()
+      lone.advance(5_000)
+      lone.receive(alive({ incarnation: 2, name, address: [10, 0, 0, unwatched] }))
+      lone.advance(60_000)
+      assert.equal(hasFailed(lone, name), false)
+    })
+
+    test('fails a silent member after the shortest suspicion and its final check', () => {
+      const { lone, name, timeoutMs } = reported()
+      lone.advance(timeoutMs + 4_100)
+      assert.equal(hasFailed(lone, name), true)
+    })
+  })
 
 test('runs the final check four intervals later if no dead message arrives', () => {
   const { lone, unwatched, accuse, timeoutMs } = clusterOf(17)
