@@ -399,6 +399,11 @@ export class Suspects implements TimedPart {
   #continueFinalCheck(suspect: Suspect, check: FinalCheck): void {
     const { clock, counters, broadcasts, lateness } = this.#context
     const { row } = suspect
+    // The suspicion was postponed, so it needs a new check when it ends.
+    if (!this.#membership.suspicions.isFinalCheckDue(row, clock.now)) {
+      suspect.finalCheck = undefined
+      return
+    }
     if (clock.now >= this.#deathAt(row, check)) {
       if (!this.#membership.suspicions.isConfirmed(row)) counters.add('memberlist.degraded.timeout')
       return this.massFailure.isIsolated

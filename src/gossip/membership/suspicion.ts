@@ -37,6 +37,8 @@ export class SuspicionTimers {
   readonly #deadlines = new DeadlineHeap()
   /** Members that can confirm a suspicion. No more than are ever expected. */
   #confirmers: number
+  /** Until then, a suspicion ends only at its longest timeout. */
+  #postponedUntil = Number.NEGATIVE_INFINITY
 
   constructor(rules: SuspicionRules) {
     this.#rules = rules
@@ -154,6 +156,19 @@ export class SuspicionTimers {
     this.#plan(row, suspicion)
   }
 
+  /**
+   * The suspect has refuted. If that took long, other suspects may be just as slow, so they all get the
+   * shortest timeout once more.
+   */
+  postponeAfterRefutation(row: number, now: number): void {
+    const suspicion = this.#byRow.get(row)
+    if (suspicion === undefined || !this.isEstablished(row, now)) return
+    // Planning takes a pass over all suspicions, so it is done at most once in an interval.
+    if (now + suspicion.min < this.#postponedUntil + this.#rules.probeInterval) return
+    this.#postponedUntil = now + suspicion.min
+    for (const [other, running] of this.#byRow) this.#plan(other, running)
+  }
+
   /** The suspect has responded, so its timer begins anew. */
   renew(row: number, now: number): void {
     const suspicion = this.#byRow.get(row)
@@ -176,11 +191,14 @@ export class SuspicionTimers {
    * when the end of its suspicion moves.
    */
   due(now: number): number {
-    for (let row = this.#deadlines.due(now); row >= 0; row = this.#deadlines.due(now)) {
-      const suspicion = this.#byRow.get(row)
-      if (suspicion !== undefined && this.#finalCheckAt(suspicion) <= now) return row
-    }
+    for (let row = this.#deadlines.due(now); row >= 0; row = this.#deadlines.due(now))
+      if (this.isFinalCheckDue(row, now)) return row
     return -1
+  }
+
+  isFinalCheckDue(row: number, now: number): boolean {
+    const suspicion = this.#byRow.get(row)
+    return suspicion !== undefined && this.#finalCheckAt(suspicion) <= now
   }
 
   /** The process was stopped for this long, and could not receive a refutation. */
@@ -202,6 +220,7 @@ export class SuspicionTimers {
 
   #endOf({ startedAt, min, max, from, expected, limitMs }: Suspicion): number {
     const possible = Math.min(expected, Math.max(1, this.#confirmers))
-    return startedAt + Math.min(limitMs, suspicionLength(min, max, Math.max(0, from.size - 1), possible))
+    const lengthMs = Math.min(limitMs, suspicionLength(min, max, Math.max(0, from.size - 1), possible))
+    return Math.max(startedAt + lengthMs, Math.min(startedAt + max, this.#postponedUntil))
   }
 }

@@ -259,6 +259,35 @@ for (const [stress, begin] of [
     })
   })
 
+/** Twenty members are suspected, and one refutes at each of these times. Returns when a silent one fails. */
+function failureTimeAmongRefutations(...timesMs: number[]): number {
+  const { lone, rows, accuse, watched } = clusterOf(60)
+  const others = rows.filter((row) => row !== watched).slice(0, 20)
+  const startedAt = lone.now
+  for (const row of [watched, ...others]) accuse(row)
+  for (let ms = 0; !hasFailed(lone, `m${watched}`); ms = lone.now - startedAt) {
+    if (ms >= timesMs[0]) {
+      const row = others[timesMs.length]
+      lone.receive(alive({ incarnation: 2, name: `m${row}`, address: [10, 0, 0, row] }))
+      timesMs.shift()
+    }
+    lone.advance(90)
+  }
+  return Math.round((lone.now - startedAt) / 1_000)
+}
+
+describe('among many suspects, whose shortest timeout is 7 s', () => {
+  test('a quick refutation postpones no failure', () => assert.equal(failureTimeAmongRefutations(1_000), 7))
+
+  test('a slow refutation gives the others that timeout once more', () =>
+    assert.equal(failureTimeAmongRefutations(6_000), 13))
+
+  test('slow refutations postpone a failure only until the longest timeout', () => {
+    const timesMs = Array.from({ length: 10 }, (_, i) => 5_000 * (i + 1))
+    assert.equal(failureTimeAmongRefutations(...timesMs), 43)
+  })
+})
+
 test('runs the final check four intervals later if no dead message arrives', () => {
   const { lone, unwatched, accuse, timeoutMs } = clusterOf(17)
   accuse(unwatched)
