@@ -3,16 +3,16 @@
  * `COUNTERS` start just below that limit, in a copy of the build. The others have tests of their own:
  *
  *     queries, joins, ping readers (24 bits)   share/call-ids
- *     requests of links                        unit/links/requests, unit/util/id-map
- *     versions and checks of subscriptions     unit/links/serial-numbers
+ *     requests of links                        unit/links/sending/request, unit/util/id-map
+ *     versions and checks of subscriptions     unit/links/frames/serial-numbers
  *     the clock of deadlines                   simulator/links/deadlines
  *     sequence numbers of pings                unit/detector/pings
  *     instances of a row of the member table   unit/detector/probe/probe-list
  *     heartbeats of the main thread            unit/detector/main-thread-watchdog
  *     incarnations                             unit/gossip/membership/membership
- *     generations of processes                 unit/gossip/membership/restart-detection
- *     numbers and Lamport times of events      unit/gossip/events/faulty-peer, cluster/malformed/state
- *     buckets of histograms                    unit/util/histogram-overflow
+ *     generations of processes                 unit/gossip/membership/restarts
+ *     numbers and Lamport times of events      unit/gossip/events/event-repair.faulty-peer, cluster/malformed/state
+ *     buckets of histograms                    unit/util/histogram
  */
 import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'

@@ -6,7 +6,7 @@ const VALUE = 'It is a value, not a condition.'
 export const TARGETS: readonly Target[] = [
   {
     source: 'src/agent/service/address.ts',
-    tests,
+    tests: ['test/unit/agent/service/address.test.ts', ...tests],
     accepted: { "addressToDial: 'path' in parsed -> false": 'It narrows the type.' },
   },
   { source: 'src/client/agent-control.ts', tests },
@@ -20,7 +20,7 @@ export const TARGETS: readonly Target[] = [
   { source: 'src/client/event-reader.ts', tests },
   {
     source: 'src/util/async-queue.ts',
-    tests: ['test/unit/util/async-queue.test.ts', 'test/unit/links/iterators.test.ts'],
+    tests: ['test/unit/util/async-queue.test.ts', 'test/unit/links/receiving/message-iterator.test.ts'],
     accepted: { 'constructor: onAbort(options.signal, () => this.close()) -> true': VALUE },
   },
   { source: 'src/client/feed.ts', tests },

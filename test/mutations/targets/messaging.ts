@@ -21,7 +21,6 @@ export const SAMPLED = {
     'test/unit/presence/',
     'test/unit/cluster/',
     'test/unit/caches.test.ts',
-    'test/unit/resync.test.ts',
     ...inSimulator(
       'events/resync',
       'links/change-events',

@@ -1,10 +1,13 @@
 import type { Target } from '../mutate.ts'
 
-const HOST_STATE = ['test/unit/share/host-state.test.ts', 'test/unit/share/hand-over.test.ts']
+const HOST_STATE = [
+  'test/unit/workers/share/host-state.test.ts',
+  'test/unit/workers/share/host-state.hand-over.test.ts',
+]
 const NARROWS = 'narrows the type'
 
 export const TARGETS: readonly Target[] = [
-  { source: 'workers/share/host.ts', tests: ['test/unit/share/host.test.ts'] },
+  { source: 'workers/share/host.ts', tests: ['test/unit/workers/share/host.test.ts'] },
   {
     source: 'workers/share/host-state.ts',
     tests: HOST_STATE,
@@ -20,6 +23,6 @@ export const TARGETS: readonly Target[] = [
   { source: 'workers/share/admission.ts', tests: HOST_STATE },
   { source: 'workers/share/member-tags.ts', tests: HOST_STATE },
   { source: 'workers/share/succession.ts', tests: HOST_STATE },
-  { source: 'workers/share/election.ts', tests: ['test/unit/share/election.test.ts'] },
-  { source: 'workers/share/call-queue.ts', tests: ['test/unit/share/call-queue.test.ts'] },
+  { source: 'workers/share/election.ts', tests: ['test/unit/workers/share/election.test.ts'] },
+  { source: 'workers/share/call-queue.ts', tests: ['test/unit/workers/share/call-queue.test.ts'] },
 ]

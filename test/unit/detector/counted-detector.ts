@@ -1,6 +1,6 @@
 /**
  * A thread with a detector that counts by kind what its event loop is asked for.
- * `imports.test.ts` starts it.
+ * `detector.slow-calls.test.ts` starts it.
  */
 
 import { createHook } from 'node:async_hooks'

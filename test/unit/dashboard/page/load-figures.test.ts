@@ -1,0 +1,55 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { messagingRecord } from '../../../../src/dashboard/messaging.ts'
+import { isReset, loadFigures } from '../../../../src/dashboard/page/load-figures.ts'
+import type { MessagingRecord } from '../../../../src/dashboard/records.ts'
+
+const BEFORE: MessagingRecord = {
+  now: 1_000,
+  requests: 100,
+  refused: { deadline: 40, memory: 3 },
+  droppedResponses: 1,
+  handlerWait: { count: 50, sumMs: 9_000 },
+  memory: { usedBytes: 2_000, limitBytes: 64_000_000, utilization: 0 },
+}
+
+const lines = (after: MessagingRecord) =>
+  loadFigures(BEFORE, after).map(({ label, value, note, isAlarming }) =>
+    `${isAlarming ? '! ' : ''}${label}: ${value} ${note}`.trim(),
+  )
+
+test('shows what has happened between two readings', () => {
+  const after = {
+    now: 11_000,
+    requests: 20_100,
+    refused: { deadline: 9_040, memory: 3, stalled: 1_000 },
+    droppedResponses: 6,
+    handlerWait: { count: 10_050, sumMs: 2_509_000 },
+    memory: { usedBytes: 30_000_000, limitBytes: 64_000_000, utilization: 0.94 },
+  }
+  assert.deepEqual(lines(after), [
+    '! Accepted requests: 2,000/s 0.5/s responses dropped',
+    '! Refused: 1,000/s deadline, stalled',
+    'Wait for a handler: 250 ms mean',
+    '! Memory budget: 30 MB of 64 MB (fullest queue: 94%)',
+  ])
+})
+
+test('raises no alarm for refusals of the past', () => {
+  assert.deepEqual(lines({ ...BEFORE, now: 3_000 }), [
+    'Accepted requests: 0/s',
+    'Refused: 0/s',
+    'Wait for a handler: –',
+    'Memory budget: 2 kB of 64 MB',
+  ])
+})
+
+test('has no rates at the first reading', () => {
+  assert.deepEqual(lines(BEFORE).slice(0, 2), ['Accepted requests: –', 'Refused: –'])
+})
+
+test('shows nothing for a process without messaging, and detects that it is another one', () => {
+  const idle = messagingRecord([], 5_000)
+  assert.deepEqual(loadFigures(idle, idle), [])
+  assert.deepEqual([isReset(BEFORE, idle), isReset(idle, BEFORE)], [true, false])
+})

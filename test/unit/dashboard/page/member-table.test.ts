@@ -1,0 +1,71 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { MemberTable, type Selection } from '../../../../src/dashboard/page/member-table.ts'
+import type { MemberRecord, PathRecord, Status } from '../../../../src/dashboard/records.ts'
+
+const RANGE = { min: 2, max: 5, current: 5 }
+const ALL: Selection = { filter: '', condition: undefined, sortedBy: 'name', isReversed: false }
+
+function member(name: string, tags: Record<string, string> = {}, status: Status = 'alive'): MemberRecord {
+  const versions = { serf: RANGE, memberlist: RANGE }
+  return { name, address: '10.0.0.1', port: 7946, status, tags, incarnation: 1, versions, changedAt: null }
+}
+
+function tableOf(...members: MemberRecord[]): MemberTable {
+  const table = new MemberTable()
+  table.replace({ self: 'a', now: 0, members, events: [] })
+  return table
+}
+
+function path(name: string, rtt: number | null, words = 'UDP works'): PathRecord {
+  return { name, rtt, coordinate: null, path: words }
+}
+
+const names = (table: MemberTable, selection: Partial<Selection> = {}) =>
+  table.select({ ...ALL, ...selection }).map(({ member }) => member.name)
+
+test('finds members by all words of the filter, in names, addresses, tags and conditions', () => {
+  const table = tableOf(
+    member('web-1', { role: 'Web' }),
+    member('web-2', { role: 'db' }),
+    member('x', {}, 'left'),
+  )
+  assert.deepEqual(names(table, { filter: 'WEB' }), ['web-1', 'web-2'])
+  assert.deepEqual(names(table, { filter: ' web role=web ' }), ['web-1'])
+  assert.deepEqual(names(table, { filter: 'web -role=web' }), ['web-2'])
+  assert.deepEqual(names(table, { filter: '10.0.0.1:7946 left' }), ['x'])
+  assert.deepEqual(names(table, { filter: 'nobody' }), [])
+  assert.deepEqual(names(table, { condition: 'left' }), ['x'])
+})
+
+test('sorts numbers in names as numbers, and puts what is not known last in both directions', () => {
+  const table = tableOf(member('web-10'), member('web-9'), member('web-1'))
+  assert.deepEqual(names(table), ['web-1', 'web-9', 'web-10'])
+  assert.deepEqual(names(table, { isReversed: true }), ['web-10', 'web-9', 'web-1'])
+  table.locate([path('web-10', 5), path('web-9', null), path('web-1', 7)])
+  assert.deepEqual(names(table, { sortedBy: 'rtt' }), ['web-10', 'web-1', 'web-9'])
+  assert.deepEqual(names(table, { sortedBy: 'rtt', isReversed: true }), ['web-1', 'web-10', 'web-9'])
+})
+
+test('shows a suspicion until it is refuted or the member fails, and probes that take detours', () => {
+  const table = tableOf(member('a'), member('b'))
+  table.apply({ type: 'suspect', at: 1, member: 'b', accuser: 'a' })
+  assert.equal(table.row('b')?.condition, 'suspect')
+  assert.deepEqual(names(table, { sortedBy: 'condition' }), ['b', 'a'])
+  table.apply({ type: 'refuted', at: 2, member: 'b', accuser: 'a' })
+  assert.equal(table.row('b')?.condition, 'alive')
+  table.locate([path('b', 1, 'UDP fails, TCP works')])
+  assert.equal(table.row('b')?.condition, 'half-open')
+  table.apply({ type: 'member-failed', at: 3, members: [member('b', {}, 'failed')], accusers: ['a'] })
+  assert.deepEqual([table.counts().failed, table.row('b')?.path?.rtt], [1, 1])
+  table.apply({ type: 'member-reap', at: 4, members: [member('b')] })
+  assert.equal(table.size, 1)
+})
+
+test('derives open suspicions from the events of a snapshot', () => {
+  const table = new MemberTable()
+  const members = [member('a'), { ...member('b'), changedAt: 20 }, { ...member('c'), changedAt: 5 }]
+  const suspicion = (name: string) => ({ type: 'suspect', at: 10, member: name, accuser: 'a' }) as const
+  table.replace({ self: 'a', now: 30, members, events: [suspicion('b'), suspicion('c')] })
+  assert.deepEqual([table.row('b')?.condition, table.row('c')?.condition], ['alive', 'suspect'])
+})

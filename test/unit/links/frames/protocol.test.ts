@@ -1,0 +1,104 @@
+/** The form and the memory of single frames. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { allocatorFor } from '../../../../src/links/frames/frame-memory.ts'
+import { FrameReader, type FrameSink } from '../../../../src/links/frames/frame-reader.ts'
+import { LinkPayload } from '../../../../src/links/frames/link-payload.ts'
+import {
+  encodeControl,
+  encodeFrame,
+  encodePartHeader,
+  FRAME,
+  type Frame,
+  HEADER_BYTES,
+  ownPayload,
+  payloadStart,
+} from '../../../../src/links/frames/protocol.ts'
+import { MemoryBudget } from '../../../../src/links/memory-budget.ts'
+import { Call, type Caller, Origin, ReceivedMessage } from '../../../../src/links/receiving/call.ts'
+import type { Message } from '../../../../src/links/types.ts'
+import { fake, KiB, large, MiB } from '../parts.ts'
+import { numbers } from '../scene.ts'
+
+function reading() {
+  const frames: Frame[] = []
+  const memory = new MemoryBudget()
+  const reader = new FrameReader(
+    fake<FrameSink>({
+      onFrame: (frame) => frames.push(frame),
+      hasRoomFor: () => true,
+      borrows: (topic) => topic === 'lent',
+    }),
+    memory,
+  )
+  const read = (type: number, payload: string, topic = 't') => {
+    reader.read(encodeFrame(type, 0, topic, payload))
+    return frames[frames.length - 1]
+  }
+  return { reader, read, memory }
+}
+
+test('gives text and empty buffers of their own only to the application', () => {
+  const { read } = reading()
+  for (const type of [FRAME.request, FRAME.response, FRAME.message]) {
+    const { text, textBytes } = read(type, 'aé')
+    assert.deepEqual([text, textBytes], ['aé', 3])
+    assert.notEqual(read(type, '').payload, read(type, '').payload)
+  }
+  assert.deepEqual([...read(FRAME.failure, 'a').payload], [97])
+  assert.equal(read(FRAME.sync, '').payload, read(FRAME.sync, '').payload)
+})
+
+test('copies only a lent message when it is kept, and only once', () => {
+  const { read } = reading()
+  const isCopied = (frame: Frame) => {
+    const { payload } = frame
+    ownPayload(frame)
+    return frame.payload !== payload
+  }
+  const message = read(FRAME.message, '\0', 'lent')
+  assert.deepEqual([message, message, read(FRAME.request, '\0', 'lent')].map(isCopied), [true, false, false])
+})
+
+test('gives each large payload its own 30 s', () => {
+  const { reader, memory } = reading()
+  const { frame } = large()
+  for (let round = 0; round < 2; round++) {
+    reader.read(frame.subarray(0, payloadStart(frame)))
+    for (let i = 0; i < 59; i++) reader.tick()
+    assert.deepEqual(memory.bytes, 200 * KiB)
+    reader.read(encodePartHeader(0))
+    assert.deepEqual(memory.bytes, 0)
+  }
+})
+
+test('offers the text of a payload until its bytes are read, and counts that once', () => {
+  const frame = reading().read(FRAME.message, 'a')
+  const message = new ReceivedMessage(new Call(frame, fake<Caller>({ origin: new Origin('b', 7) }), 0), 'a')
+  assert.deepEqual([LinkPayload.textOf(message), message.text(), frame.reads?.asBytes], ['a', 'a', 0])
+  assert.deepEqual([...{ ...message }.payload], [97])
+  assert.equal(message.payload, message.payload)
+  assert.deepEqual(
+    [LinkPayload.textOf(message), LinkPayload.textOf(fake<Message>({})), frame.reads?.asBytes],
+    [undefined, undefined, 1],
+  )
+})
+
+test('encodes a topic of 255 bytes, and leaves out a longer one', () => {
+  assert.deepEqual(
+    [255, 256].map((length) => encodeControl(FRAME.resume, 0, 'y'.repeat(length)).length - HEADER_BYTES),
+    [255, 0],
+  )
+})
+
+test('packs four frames of 1 KiB into a buffer, until 1.25 MiB are queued', () => {
+  const memory = new MemoryBudget()
+  const sharers = () => {
+    const buffers = numbers(8).map(() => allocatorFor(memory)(KiB).buffer)
+    return buffers.filter((buffer) => buffer === buffers[4]).length
+  }
+  assert.deepEqual(sharers(), 4)
+  memory.queued.bytes = MiB
+  memory.responses.bytes = MiB / 4
+  assert.deepEqual(sharers(), 1)
+})
