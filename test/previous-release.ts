@@ -25,8 +25,20 @@ const SUBJECTS = [
   ...['agent/', 'client/', 'dashboard/', 'consul/', 'etcd/', 'postgres/'],
 ]
 
-/** Titles of tests that expect a result which was wrong, with the reason. */
-export const OUTDATED_TESTS = new Map<string, string>([])
+/** These need the Socket.IO protocol of 0.4. The last one sends its messages with an ID of 0.4. */
+const OLD_SOCKET_IO_TESTS = [
+  'forms one cluster with servers of 0.4.0, with the default parser',
+  'forms one cluster with servers of 0.4.0, with another parser',
+  'waits for each server of a shared member of 0.4.0, and the reverse',
+  'a server of 0.4.0 serves an emitter without waiting for it',
+  'a server of 0.4.0 that has forgotten this one lists it again after a restart of the threads',
+  'ignores other messages on its topic, and those that would take too much memory',
+]
+
+/** Titles of tests that expect a result which was wrong or is no longer supported, with the reason. */
+export const OUTDATED_TESTS = new Map<string, string>(
+  OLD_SOCKET_IO_TESTS.map((title) => [title, 'the Socket.IO protocol of 0.4 was removed']),
+)
 
 /** Whether a compiled test, or a helper of it, imports a module of the product by its path. */
 function importsInternals(module: string, dist: string, seen = new Set<string>()): boolean {

@@ -137,7 +137,8 @@ test('ignores other messages on its topic, and those that would take too much me
   const heard: unknown[] = []
   one.io.on('x', (value) => heard.push(value))
   const { pack } = await import('msgpackr')
-  const message = (...parts: Uint8Array[]) => Buffer.concat([Buffer.from('0123456789abcdef'), ...parts])
+  const sender = Buffer.from(`emitter-${cluster.processId.toString(16).padStart(8, '0')}`)
+  const message = (...parts: Uint8Array[]) => Buffer.concat([sender, ...parts])
   const emit = (value: unknown) =>
     pack({ type: 9, nsp: '/', data: { opts: { rooms: [], except: [] }, packet: ['x', value] } })
   const maps = Buffer.concat([Buffer.of(0xdd, 0, 0x30, 0, 0), Buffer.alloc(0x30_0000, 0x80)])
@@ -147,7 +148,7 @@ test('ignores other messages on its topic, and those that would take too much me
     {},
     { type: 3 },
     { type: 9, nsp: '/', data: {} },
-    { type: 8, data: { requestId: '1', sockets: [7] } },
+    { type: 100, data: { requestId: '1', items: [7] } },
   ]
   const payloads = [
     ...Array.from({ length: 200 }, (_, i) => `${i} is the number of this text message`),
