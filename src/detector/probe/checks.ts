@@ -41,7 +41,7 @@ const RELAY_ROUNDS = [1, 3]
  * The wait for an ack after a refusal, and without one. A network may drop all packets for half a
  * second.
  */
-export const REFUSAL_WAIT_FACTOR = 0.4
+const REFUSAL_WAIT_FACTOR = 0.4
 const SILENCE_WAIT_FACTOR = 4
 /** For this time, an ack shows that this node is healthy. */
 const RECENT_ACK_FACTOR = 4
@@ -179,14 +179,14 @@ export class Checks implements TimedPart {
     const { row, instance } = peer
     const tried = this.#portTests.get(row)
     const isEnough = tried?.instance === instance && tried.times >= MAX_PORT_TESTS
-    if (!isEnough && !this.hasAccepted(peer) && !this.#running.has(row)) this.#begin(peer)
+    if (!isEnough && !this.#hasAccepted(peer) && !this.#running.has(row)) this.#begin(peer)
     if (this.#portTests.size >= probeList.peers) return
     const untried = probeList.randomAlive(probeList.peers).filter((other) => !this.#portTests.has(other.row))
     for (const other of untried.slice(0, EXTRA_PORTS_PER_PROBE)) this.#begin(other)
   }
 
   /** Whether a refusal by the port of this peer means something. */
-  hasAccepted({ row, instance }: Peer): boolean {
+  #hasAccepted({ row, instance }: Peer): boolean {
     return this.#accepting.get(row)?.instance === instance
   }
 
@@ -232,11 +232,11 @@ export class Checks implements TimedPart {
   }
 
   #isUntested(peer: Peer): boolean {
-    return !this.hasAccepted(peer) && this.#refusing.get(peer.row) !== peer.instance
+    return !this.#hasAccepted(peer) && this.#refusing.get(peer.row) !== peer.instance
   }
 
   #countsRefusal(peer: Peer, request: CheckRequest | undefined): boolean {
-    return this.hasAccepted(peer) || (request?.isExitLikely === true && this.#isUntested(peer))
+    return this.#hasAccepted(peer) || (request?.isExitLikely === true && this.#isUntested(peer))
   }
 
   /** An earlier ping would not do: the process may have exited just after its ack. */
@@ -345,7 +345,7 @@ export class Checks implements TimedPart {
     check.pingAt = Number.POSITIVE_INFINITY
     check.endsAt = clock.now + SILENCE_WAIT_FACTOR * settings.probeTimeout
     const took = clock.now - check.startedAt
-    const isWatched = this.hasAccepted(check.peer) && this.#accepting.get(row)?.isWatched === true
+    const isWatched = this.#hasAccepted(check.peer) && this.#accepting.get(row)?.isWatched === true
     const requestedAt = check.request?.requestedAt ?? 0
     environment.gossip.send({
       type: 'checked',
