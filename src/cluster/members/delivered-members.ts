@@ -31,7 +31,7 @@ export class DeliveredMembers {
 
   constructor(mirror: Mirror) {
     this.#mirror = mirror
-    mirror.beforeChange((row, kind) => {
+    mirror.observe((row, kind) => {
       // Listeners know restored members already.
       if (kind === EVENT.memberRestored || this.#rows.has(row)) return
       const record = mirror.records.at(row)

@@ -30,7 +30,7 @@ export class Mirror {
   #through = 0
   #isStale = false
   #waiting: { through: number; resolve: () => void }[] = []
-  #beforeChange: (row: number, kind: number) => void = () => undefined
+  readonly #observers: ((row: number, kind: number) => void)[] = []
 
   /** Number of the last event that the mirror holds. */
   get through(): number {
@@ -55,9 +55,9 @@ export class Mirror {
     return this.#records.size
   }
 
-  /** Sets a function that is called before a record of this kind changes a row. */
-  beforeChange(listener: (row: number, kind: number) => void): void {
-    this.#beforeChange = listener
+  /** Calls `observer` before a record of this kind changes a row. */
+  observe(observer: (row: number, kind: number) => void): void {
+    this.#observers.push(observer)
   }
 
   /** The newest record of each member. After a restart of the actors there are new ones. */
@@ -160,7 +160,7 @@ export class Mirror {
 
   #put(reader: EventReader): void {
     const { row, instance } = reader
-    this.#beforeChange(row, reader.kind)
+    for (const observer of this.#observers) observer(row, reader.kind)
     this.changes += 1
     const before = this.#records.at(row)
     if (before !== undefined) this.#onOutdated(row, before)

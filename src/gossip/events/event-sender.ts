@@ -56,13 +56,12 @@ interface PendingEvent {
 }
 
 export class EventSender implements TimedPart {
-  /** Whether this member is still trying to join. Set by the gossip actor. */
-  isJoining: () => boolean = () => false
   readonly #context: GossipContext
   readonly #order: EventOrder
   readonly #window: SendWindow
   readonly #direct: DirectEvents
   readonly #apply: (message: Uint8Array) => void
+  readonly #isJoining: () => boolean
   readonly #sizeLimit: number
   readonly #writer = new Writer()
   readonly #calls = new Fifo<PendingEvent>()
@@ -80,6 +79,7 @@ export class EventSender implements TimedPart {
     order: EventOrder,
     window: SendWindow,
     direct: DirectEvents,
+    isJoining: () => boolean,
     apply: (message: Uint8Array) => void,
   ) {
     this.#context = context
@@ -87,6 +87,7 @@ export class EventSender implements TimedPart {
     this.#window = window
     this.#direct = direct
     this.#apply = apply
+    this.#isJoining = isJoining
     this.#sizeLimit = Math.min(context.settings.userEventSizeLimit, MAX_EVENT_BYTES)
   }
 
@@ -151,7 +152,7 @@ export class EventSender implements TimedPart {
 
   #endFlushes(): void {
     const { broadcasts, clock, outbox } = this.#context
-    const canSend = !this.#isAlone || this.isJoining()
+    const canSend = !this.#isAlone || this.#isJoining()
     const mayBeOwn = clock.now < this.#acceptedAt + QUEUED_FOR_MS
     const hasUnsent = this.#calls.length > 0 || this.#direct.unsentBytes > 0
     if (hasUnsent || (mayBeOwn && broadcasts.hasFreshEvents)) this.#busyAt = clock.now

@@ -68,9 +68,15 @@ export interface PeerEvents {
   readonly events: readonly SlotEvent[]
 }
 
+/** What user events need from the parts that join and exchange states. */
+export interface Contacts {
+  /** Whether this member is still trying to join. */
+  isJoining(): boolean
+  /** Starts a push/pull with a member that is not listed. */
+  meet(name: Uint8Array, ip: string, port: number): void
+}
+
 export class UserEvents implements TimedPart {
-  /** Starts a push/pull with a member that is not listed. Set by the gossip actor. */
-  onUnlisted: (name: Uint8Array, ip: string, port: number) => void = () => undefined
   readonly seen: SeenEvents
   readonly old: OldEventLimit
   readonly order: EventOrder
@@ -98,7 +104,7 @@ export class UserEvents implements TimedPart {
   /** Whether the event that is being applied comes from this process. */
   #isSending = false
 
-  constructor(context: GossipContext) {
+  constructor(context: GossipContext, { isJoining, meet }: Contacts) {
     const { settings, counters } = context
     const order = new EventOrder(context, {
       deliver: (event) => this.#deliver(event),
@@ -107,7 +113,7 @@ export class UserEvents implements TimedPart {
     const routes = new RepairRoutes(context)
     const direct = new DirectEvents(context)
     const window = new SendWindow(context, routes, direct)
-    const sender = new EventSender(context, order, window, direct, (message) => {
+    const sender = new EventSender(context, order, window, direct, isJoining, (message) => {
       this.#isSending = true
       this.apply(message, 0, message.length)
       this.#isSending = false
@@ -130,7 +136,7 @@ export class UserEvents implements TimedPart {
     this.#repair = new EventRepair(context, order, this.starts, routes, {
       take: (message) => this.apply(message, 0, message.length, 'answer'),
       confirm: (poll) => window.onResponse(poll, order.own),
-      meet: (name, ip, port) => this.onUnlisted(name, ip, port),
+      meet,
     })
     this.#timed = [this.#repair, this.newest, this.#waiting, sender, direct, order.uncounted]
   }

@@ -41,6 +41,8 @@ export class MassFailure implements TimedPart {
   readonly #context: GossipContext
   readonly #check: (row: number) => void
   readonly #verdicts: Verdicts
+  /** Called with a responder when a roll call shows that the silence is over. */
+  readonly #onContact: (row: number) => void
   #lastEvidence = { row: -1, at: Number.NEGATIVE_INFINITY }
   #detectedAt = Number.NEGATIVE_INFINITY
   #nextRoundAt = Number.NEGATIVE_INFINITY
@@ -49,13 +51,17 @@ export class MassFailure implements TimedPart {
   #stepAt = NEVER
   #nextRollCallAt = Number.NEGATIVE_INFINITY
   #isolatedUntil = Number.NEGATIVE_INFINITY
-  /** Called with a responder when a roll call shows that the silence is over. */
-  onContact: (row: number) => void = () => undefined
 
-  constructor(context: GossipContext, check: (row: number) => void, verdicts: Verdicts) {
+  constructor(
+    context: GossipContext,
+    check: (row: number) => void,
+    verdicts: Verdicts,
+    onContact: (row: number) => void,
+  ) {
     this.#context = context
     this.#check = check
     this.#verdicts = verdicts
+    this.#onContact = onContact
   }
 
   get wakeAt(): number {
@@ -134,7 +140,7 @@ export class MassFailure implements TimedPart {
     this.#rollCall?.onAck(row, isDirect)
     if (!this.#rollCall?.isRefuted) return
     this.#endRollCall()
-    this.onContact(row)
+    this.#onContact(row)
   }
 
   #step(rollCall: RollCall): void {

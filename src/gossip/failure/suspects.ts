@@ -125,6 +125,7 @@ export class Suspects implements TimedPart {
     watchers: Watchers,
     conflicts: NameConflicts,
     pushPull: PushPull,
+    onContact: (row: number) => void,
   ) {
     this.#context = context
     this.#membership = membership
@@ -134,7 +135,7 @@ export class Suspects implements TimedPart {
     this.#conflicts = conflicts
     this.#requests = new RefutationRequests(context, announcer, membership.suspicions, pushPull)
     this.#localVerdicts = new LocalVerdicts(context, membership, pushPull)
-    this.massFailure = new MassFailure(context, (row) => this.#sendCheck(row), this.#localVerdicts)
+    this.massFailure = new MassFailure(context, (row) => this.#sendCheck(row), this.#localVerdicts, onContact)
     this.#requestIntervalMs = Math.max(context.settings.probeInterval / 2, context.settings.probeTimeout)
     this.#ackWaitMs = this.#requestIntervalMs / 2
   }

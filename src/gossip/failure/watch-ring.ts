@@ -65,10 +65,11 @@ export class RingNeighbors {
   constructor(members: MemberTable, watcherCount: number) {
     this.#members = members
     this.#watcherCount = watcherCount
+    members.observe((row) => this.#onChange(row))
   }
 
   /** The member in this row has changed its state or its address. */
-  onChange(row: number): void {
+  #onChange(row: number): void {
     const arc = this.#arc
     if (arc !== undefined && (positionOf(this.#members, row) - arc.start) >>> 0 <= arc.length)
       this.#arc = undefined

@@ -39,7 +39,7 @@ export class Watchers implements TimedPart {
   /** The members that this one watches, by row, and since when. */
   readonly watched = new Map<number, { readonly instance: number; readonly since: number }>()
   /** Called for each member that this node starts to watch, or that has just connected to it. */
-  onNewWatched: (row: number) => void = () => undefined
+  readonly #onNewWatched: (row: number) => void
   /** The value of `members.changes` when the watchers were last chosen. */
   #seenChanges = -1
   /** The last list for the main thread, as a string for comparison. */
@@ -47,12 +47,17 @@ export class Watchers implements TimedPart {
   #hasWarned = false
   wakeAt = Number.POSITIVE_INFINITY
 
-  constructor(context: GossipContext, environment: Environment, streams: WatchedStreams) {
+  constructor(
+    context: GossipContext,
+    environment: Environment,
+    streams: WatchedStreams,
+    onNewWatched: (row: number) => void,
+  ) {
     this.#context = context
     this.#environment = environment
     this.#streams = streams
     this.#neighbors = new RingNeighbors(context.members, WATCHERS_PER_MEMBER + SPARE_MEMBERS)
-    context.members.onChange = (row) => this.#neighbors.onChange(row)
+    this.#onNewWatched = onNewWatched
   }
 
   /** Schedules a new choice if members have changed. Call this at the end of every turn. */
@@ -90,7 +95,7 @@ export class Watchers implements TimedPart {
       const row = members.find(name, 0, name.length)
       if (members.state[row] !== NODE_STATE.alive || row === self.row) continue
       unchecked.delete(member)
-      this.onNewWatched(row)
+      this.#onNewWatched(row)
     }
   }
 
@@ -153,7 +158,7 @@ export class Watchers implements TimedPart {
       const instance = members.instance.get(row)
       if (this.watched.get(row)?.instance === instance) continue
       this.watched.set(row, { instance, since: clock.now })
-      this.onNewWatched(row)
+      this.#onNewWatched(row)
     }
   }
 

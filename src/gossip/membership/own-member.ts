@@ -45,9 +45,6 @@ export class OwnMember {
     this.#corrections = corrections
     this.#ownForm = ipv4FormOf(context.settings)
     this.process = new OwnProcess(context)
-    statuses.onAnnounced = () => {
-      this.process.isUnannounced = false
-    }
   }
 
   /**

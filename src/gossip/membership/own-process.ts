@@ -51,6 +51,10 @@ export class OwnProcess {
     members.setOwnMark(self.row, this.#mark)
   }
 
+  onAnnounced(): void {
+    this.isUnannounced = false
+  }
+
   onStateSent(): void {
     this.#unexplainedStates += 1
   }

@@ -108,34 +108,30 @@ export type PeerStream = Pick<Stream, 'id' | 'ip'>
 /** The total for incomplete messages on all streams. The stream that exceeds it is closed. */
 const MAX_BUFFERED_BYTES = 256 * 1024 * 1024
 
+export interface StreamListener {
+  /** Receives a complete message from a peer. */
+  onMessage(message: StreamMessage, stream: PeerStream): void
+  /** The process of this member no longer holds its stream. */
+  onWatchedEnded(name: string, ip: string, end: WatchEnd): void
+  /** Returns whether it takes over the stream. */
+  onLink(request: LinkRequest): boolean
+}
+
 export class TcpStreams {
   readonly #context: GossipContext
   readonly #environment: GossipEnvironment
-  readonly #onMessage: (message: StreamMessage, stream: PeerStream) => void
+  readonly #listener: StreamListener
   readonly #open = new Map<number, Stream>()
   readonly #framingWarnings: FramingWarnings
   /** Streams that members keep open. They are in no other list. */
   readonly watched = new WatchedStreams()
-  readonly #onWatchedEnded: (name: string, ip: string, end: WatchEnd) => void
-  /** Returns whether it takes over the stream. */
-  onLink: (request: LinkRequest) => boolean = () => false
   #dialled = 0
 
-  /**
-   * `onMessage` receives complete messages from peers, and `onWatchedEnded` the member whose
-   * process no longer holds its stream.
-   */
-  constructor(
-    context: GossipContext,
-    environment: GossipEnvironment,
-    onMessage: (message: StreamMessage, stream: PeerStream) => void,
-    onWatchedEnded: (name: string, ip: string, end: WatchEnd) => void,
-  ) {
+  constructor(context: GossipContext, environment: GossipEnvironment, listener: StreamListener) {
     const { log, framing, settings } = context
     this.#context = context
     this.#environment = environment
-    this.#onMessage = onMessage
-    this.#onWatchedEnded = onWatchedEnded
+    this.#listener = listener
     this.#framingWarnings = new FramingWarnings(log, framing.label, settings.keyringFile)
   }
 
@@ -305,7 +301,7 @@ export class TcpStreams {
   #endWatched(id: number, end: WatchEnd): void {
     const member = this.watched.remove(id)
     this.#environment.destroy(id)
-    if (member !== undefined) this.#onWatchedEnded(member.name, member.ip, end)
+    if (member !== undefined) this.#listener.onWatchedEnded(member.name, member.ip, end)
   }
 
   #onClosed(id: number, error: string): void {
@@ -387,12 +383,12 @@ export class TcpStreams {
     }
     switch (step.kind) {
       case 'push-pull':
-        return this.#onMessage(step, stream)
+        return this.#listener.onMessage(step, stream)
       case 'ping':
         this.#answerPing(stream, readPing(step.bytes, step.start, step.end), reader)
         return
       case 'user':
-        if (step.payload.length > 0) this.#onMessage(step, stream)
+        if (step.payload.length > 0) this.#listener.onMessage(step, stream)
         this.#finish(stream)
         return
       case 'refused':
@@ -411,7 +407,7 @@ export class TcpStreams {
     else if (!self.answersTo(ping.node)) counters.add('drop.ping-for-another')
     else if (ping.link !== undefined) {
       const { id, ip } = stream
-      if (this.onLink({ stream: id, ip, source: ping.sourceNode, offer: ping.link, key: reader?.key }))
+      if (this.#listener.onLink({ stream: id, ip, source: ping.sourceNode, offer: ping.link, key: reader?.key }))
         return void this.#open.delete(id)
     } else {
       this.#write(stream, writeStream(writeAck(ping.seqNo, null, true), framing, 'reply'))

@@ -186,8 +186,9 @@ test('does not flush the events of others, nor without anybody to send to', () =
   const alone = new EventMember({ peers: [] })
   alone.send()
   assert.equal(flushTime(alone), 0)
-  alone.gossip.events.sender.isJoining = () => true
-  assert.equal(flushTime(alone), 1_000)
+  const joining = new EventMember({ peers: [], options: { seeds: ['127.0.0.2:7946'] } })
+  joining.send()
+  assert.equal(flushTime(joining), 1_000)
 })
 
 test('accepts waiting calls only in the first half of a flush', () => {

@@ -3,7 +3,6 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { StateOrigin } from '../../../../src/gossip/events/sequence-starts.ts'
 import type { RestoredState } from '../../../../src/mail/commands.ts'
-import { textOf } from '../../../../src/util/bytes.ts'
 import { newestEventsOf, writeNewest } from '../../../../src/wire/messages/event-repair.ts'
 import { markAsWaited } from '../../../../src/wire/messages/user-events.ts'
 import {
@@ -277,9 +276,11 @@ test('counts no polls for a sender that it cannot address', () => {
 test('starts a push/pull with an unlisted member that pings it, only while a sequence waits for one', () => {
   const member = throughAgent()
   const met: string[] = []
-  member.gossip.events.onUnlisted = (name, ip, port) => met.push(`${textOf(name)} ${ip}:${port}`)
-  const ping = (from: string, ip = '127.0.0.9') =>
+  const ping = (from: string, ip = '127.0.0.9') => {
+    member.dialled.length = 0
     member.receive(newestEventsOf(utf8(from), writeNewest([]), ip, 9))
+    for (const { ip, port } of member.dialled) met.push(`${from} ${ip}:${port}`)
+  }
   ping('early')
   member.receive(numbered('far', 200, 7, 300))
   ping('soon')

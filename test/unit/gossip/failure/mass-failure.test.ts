@@ -12,7 +12,12 @@ function setUp() {
   lone.receive(...['a', 'b', 'c', 'd'].map((name) => alive({ incarnation: 1, name })), suspect('d', 1, 'a'))
   const { context } = lone.gossip
   const checked: number[] = []
-  const massFailure = new MassFailure(context, (row) => checked.push(row), NO_VERDICTS)
+  const massFailure = new MassFailure(
+    context,
+    (row) => checked.push(row),
+    NO_VERDICTS,
+    () => undefined,
+  )
   /** The rows that are checked because of evidence against this row at this time. */
   const evidenceAt = (now: number, row: number) => {
     context.clock.now = now

@@ -12,7 +12,6 @@ function ringOf(size: number, hosts: number) {
   const random = new SeededRandom(size + hosts)
   const members = new MemberTable(random)
   const neighbors = new RingNeighbors(members, 12)
-  members.onChange = (row) => neighbors.onChange(row)
   const address = () => Uint8Array.of(127, 0, ...new Uint8Array(Uint16Array.of(random.below(hosts)).buffer))
   let names = 0
   const join = () => {

@@ -145,8 +145,7 @@ function choosing() {
       ),
   }
   const streams = new WatchedStreams()
-  const watchers = new Watchers(context, environment, streams)
-  watchers.onNewWatched = (row) => newWards.push(row)
+  const watchers = new Watchers(context, environment, streams, (row) => newWards.push(row))
   /** Ends a turn, and wakes the part after so many milliseconds. */
   const after = (milliseconds: number) => {
     watchers.check()
