@@ -33,6 +33,20 @@ const WEIGHT = { first: 0.7, lastOfSuspicion: 0.15, last: 0.02 } as const
 const HALF_LIFE_MS = { usual: 650, idleSuspicion: 80 } as const
 /** Turns are measured for this long after the last start or end of a call. */
 const WATCH_MS = 1_000
+/** Slow I/O also makes a request late. A turn is a likely cause only if it took this fraction of the request's time. */
+const MIN_LATE_TURN_FRACTION = 1 / 4
+/** The work of handlers is visible if it is this many times as long as the rest of the turn. */
+const VISIBLE_WORK_FACTOR = 1.5
+/** Calls have become cheap if their estimates are this many times as long as the turn that finished them. */
+const OVERESTIMATE_FACTOR = 1.5
+/** Other work in a turn must not crowd out handlers. They get `factor` times as long, for up to `maxMs` of it. */
+const OTHER_WORK = { factor: 2, maxMs: 3 * LONG_TURN_MS } as const
+/** A turn that is this many times as long as the estimates predict has another cause, and ends a suspicion. */
+const UNEXPLAINED_TURN_FACTOR = 3
+/** A turn renews a suspicion if it takes `minMs`, and is `factor` times as long as the shortest one since it began. */
+const GROWN_TURN = { minMs: 2.5 * LONG_TURN_MS, factor: 1.5 } as const
+/** A sample is dropped when its count of calls has faded below this. */
+const MIN_SAMPLE_CALLS = 0.1
 
 /** The recent calls of one subscription, while the thread has been busy. */
 export class CallSample {
@@ -105,10 +119,8 @@ export class Pacing {
     this.#turn.finished += 1
     if (this.#weight > 0) this.#turn.estimatedMs += this.#costOf(sample)
     this.#turn.visibleMs += Math.min(gapMs, sample.lastGapMs, sample.earlierGapMs)
-    // Slow I/O also makes a request late, so blame the turn only if it has taken a quarter of the
-    // request's time.
-    const isLate = now > call.deadline
-    if (isLate && now - this.#turn.beganAt >= (call.deadline - call.arrivedAt) / 4) this.#turn.lateCalls += 1
+    const minTurnMs = MIN_LATE_TURN_FRACTION * (call.deadline - call.arrivedAt)
+    if (now > call.deadline && now - this.#turn.beganAt >= minTurnMs) this.#turn.lateCalls += 1
     if (sample.calls === 0) this.#samples.add(sample)
     sample.finished += 1
     sample.gapsMs += gapMs
@@ -126,8 +138,7 @@ export class Pacing {
     const isShort = turnMs < SHORT_TURN_MS
     const isIdleSuspicion = isShort && this.#suspicion !== undefined
     this.#weight *= 0.5 ** (elapsedMs / (isIdleSuspicion ? HALF_LIFE_MS.idleSuspicion : HALF_LIFE_MS.usual))
-    // Calls that finish in far less time than their estimates have become cheap.
-    const isCheaper = this.#turn.estimatedMs > 1.5 * Math.max(turnMs, SHORT_TURN_MS)
+    const isCheaper = this.#turn.estimatedMs > OVERESTIMATE_FACTOR * Math.max(turnMs, SHORT_TURN_MS)
     if (isCheaper && this.#suspicion === undefined) this.#weight /= 2
     if (this.#weight < (this.#suspicion === undefined ? WEIGHT.last : WEIGHT.lastOfSuspicion)) this.#stop()
     if (!isShort) this.#judge(turnMs, now)
@@ -152,17 +163,15 @@ export class Pacing {
     const { finished, visibleMs, lateCalls } = this.#turn
     const otherMs = Math.max(0, turnMs - visibleMs)
     const calls = this.#running + finished
-    const isVisible = visibleMs >= Math.max(LONG_TURN_MS, 1.5 * otherMs)
+    const isVisible = visibleMs >= Math.max(LONG_TURN_MS, VISIBLE_WORK_FACTOR * otherMs)
     const isHarmful =
       (lateCalls >= MIN_CALLS && turnMs >= LONG_TURN_MS) ||
       (turnMs >= HARMFUL_TURN.ms && calls >= HARMFUL_TURN.calls)
     if (isVisible && calls >= MIN_CALLS) this.#estimate(false, now)
     else if (this.#suspicion !== undefined) this.#testSuspicion(this.#suspicion, turnMs, now)
     else if (isHarmful) this.#estimate(true, now)
-    // Allow a larger burst when other work is heavy, so that it does not crowd out handlers whose
-    // cost was measured.
-    this.#burstMs =
-      LONG_TURN_MS + (this.#suspicion === undefined ? 2 * Math.min(otherMs, 3 * LONG_TURN_MS) : 0)
+    const extraMs = OTHER_WORK.factor * Math.min(otherMs, OTHER_WORK.maxMs)
+    this.#burstMs = LONG_TURN_MS + (this.#suspicion === undefined ? extraMs : 0)
   }
 
   /**
@@ -174,8 +183,9 @@ export class Pacing {
     if (suspicion.turns++ === 0) return
     suspicion.shortestMs = Math.min(suspicion.shortestMs, turnMs)
     const predictedMs = LONG_TURN_MS / this.#weight
-    if (turnMs > 3 * predictedMs) this.#stop()
-    else if (turnMs >= Math.max(2.5 * LONG_TURN_MS, 1.5 * suspicion.shortestMs)) this.#estimate(true, now)
+    const grownMs = Math.max(GROWN_TURN.minMs, GROWN_TURN.factor * suspicion.shortestMs)
+    if (turnMs > UNEXPLAINED_TURN_FACTOR * predictedMs) this.#stop()
+    else if (turnMs >= grownMs) this.#estimate(true, now)
   }
 
   #estimate(isSuspicion: boolean, now: number): void {
@@ -212,7 +222,7 @@ export class Pacing {
       sample.finished *= factor
       sample.gapsMs *= factor
       // A thread that is always busy must not collect the samples of closed subscriptions.
-      if (sample.calls >= 0.1) continue
+      if (sample.calls >= MIN_SAMPLE_CALLS) continue
       sample.started = sample.finished = sample.gapsMs = 0
       this.#samples.delete(sample)
     }

@@ -174,7 +174,7 @@ export class Peer implements LinkOwner {
       if (this.#group.isLocal || ledger.outbox.bytes >= MAX_HELD_BYTES) link.flushSoon()
       else publication.links.push(link)
     }
-    const room = ledger.outbox.room(message.topic, publication.handlerTopic !== undefined)
+    const room = ledger.outbox.pacePublisher(message.topic, publication.handlerTopic !== undefined)
     if (room !== undefined) publication.waits.push(room)
   }
 

@@ -46,8 +46,8 @@ test('makes a publisher wait from the first byte above its share', () => {
     const { outbox } = queued(sized(MiB - LANE + excess), sized(MiB / 2 - LANE + excess, 'u'))
     outbox.throttle('u', 0)
     outbox.throttle('v', 0)
-    for (const topic of 'tu') assert.deepEqual(outbox.room(topic) !== undefined, excess === 1)
-    assert.equal(outbox.room('unused'), undefined)
+    for (const topic of 'tu') assert.deepEqual(outbox.pacePublisher(topic) !== undefined, excess === 1)
+    assert.equal(outbox.pacePublisher('unused'), undefined)
     assert.equal(
       outbox.release(() => true),
       excess === 1,
@@ -70,7 +70,7 @@ for (const [cause, act] of Object.entries<(outbox: Outbox) => unknown>({
     drain(outbox)
     outbox.push(sized(KiB, 'u'))
     outbox.push(sized(MiB - LANE))
-    const room = outbox.room('t')
+    const room = outbox.pacePublisher('t')
     assert.deepEqual(await Promise.race([room, 'waits']), 'waits')
     act(outbox)
     assert.deepEqual(await Promise.race([room, 'waits']), undefined)
