@@ -69,7 +69,7 @@ export interface NetworkContext {
   members(filter: MemberFilter): readonly Member[]
 }
 
-export class Network {
+export class NetworkCalls {
   readonly #context: NetworkContext
   readonly #pingReaders = new CallIds()
 

@@ -11,7 +11,7 @@ const SLOTS = 64
 /** A broadcast's retransmissions end within this time. Later, the same bytes are a new message. */
 const TTL_MS = 1_000
 
-export class RecentBroadcasts {
+export class DuplicateFilter {
   readonly #hashes = new Uint32Array(SLOTS)
   readonly #forgetAt = new Float64Array(SLOTS)
 

@@ -4,7 +4,7 @@ import { RequestFailed } from '../errors/links.ts'
 import type { Payload } from '../mail/payload.ts'
 import { HEARTBEAT_TOPIC, TICK_MS } from './protocol.ts'
 import type { Replica } from './replica.ts'
-import type { Session } from './session.ts'
+import type { ReaderSession } from './session.ts'
 
 /** The replicas of processes that have no heartbeats, since they run Folkmoot 0.5. */
 const legacy = new WeakSet<Replica>()
@@ -21,7 +21,7 @@ export async function checkProcess(cluster: Cluster, replicas: readonly Replica[
 }
 
 /** `sessions` are those of the sender in all presences of this process. */
-export function answerHeartbeat({ payload }: Payload, sessions: readonly Session[]): string {
+export function answerHeartbeat({ payload }: Payload, sessions: readonly ReaderSession[]): string {
   if (!Buffer.from(digestOf(sessions.map(({ id }) => id))).equals(payload)) return 'null'
   for (const session of sessions) session.silentTicks = 0
   return JSON.stringify(sessions.filter(({ isSettled }) => !isSettled).map(({ id }) => id))

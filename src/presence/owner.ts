@@ -6,7 +6,7 @@ import type { Subscriber } from '../links/types.ts'
 import { issuesText } from '../typed/standard-schema.ts'
 import { idOf, type PresenceContext } from './context.ts'
 import { MAX_ENTRIES, MAX_ENTRY_BYTES, MAX_TOTAL_BYTES, type Poll } from './protocol.ts'
-import { type OwnSlots, Session } from './session.ts'
+import { type OwnSlots, ReaderSession } from './session.ts'
 import type { PresenceEntry, PresenceHandle } from './types.ts'
 import { accept, jsonOf } from './values.ts'
 
@@ -24,7 +24,7 @@ export class Owner implements OwnSlots {
   readonly sizes: number[] = []
   readonly #rows: (PresenceEntry | undefined)[] = []
   readonly #free: number[] = []
-  readonly #sessions = new Map<string, Session>()
+  readonly #sessions = new Map<string, ReaderSession>()
   readonly #context: PresenceContext
   readonly #self: Subscriber
   #bytes = 0
@@ -72,14 +72,14 @@ export class Owner implements OwnSlots {
       throw new PresenceFull('presence', MAX_READERS, 'readers')
     if (session?.id === id) session.acknowledge(received)
     else {
-      session = new Session(reader, this, slots)
+      session = new ReaderSession(reader, this, slots)
       this.#sessions.set(idOf(reader), session)
     }
     if (session.needsPage) this.#nextPage(session)
     return session.unacknowledged()
   }
 
-  sessionOf(reader: Subscriber): Session | undefined {
+  sessionOf(reader: Subscriber): ReaderSession | undefined {
     return this.#sessions.get(idOf(reader))
   }
 
@@ -144,7 +144,7 @@ export class Owner implements OwnSlots {
       if (session.needsPage) cluster.publish(topic, this.#nextPage(session), session.reader).catch(ignore)
   }
 
-  #nextPage(session: Session): string {
+  #nextPage(session: ReaderSession): string {
     this.#context.count('pages.sent')
     return session.nextPage()
   }

@@ -14,7 +14,7 @@ export interface OwnSlots {
   readonly sizes: readonly number[]
 }
 
-export class Session {
+export class ReaderSession {
   readonly id = 1 + Math.floor(Math.random() * 2 ** 30)
   readonly reader: Subscriber
   silentTicks = 0

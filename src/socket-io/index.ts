@@ -6,7 +6,7 @@ import { InvalidArgument } from '../errors/errors.ts'
 import { assertKnownOptions } from '../options/checks.ts'
 import { copyOf } from '../util/copy.ts'
 import { type FolkmootAdapter, type Namespace, NamespaceAdapter } from './adapter.ts'
-import { Endpoint, type LocalServer } from './endpoint.ts'
+import { type LocalServer, TopicEndpoint } from './endpoint.ts'
 
 export type { FolkmootAdapter }
 
@@ -28,7 +28,7 @@ const MAX_TOPIC_BYTES = 200
 const MAX_TIMEOUT_MS = 2 ** 31 - 1
 
 /** By topic. An endpoint without servers has no subscriptions, listeners or timers. */
-const endpoints = new WeakMap<Cluster, Map<string, Endpoint>>()
+const endpoints = new WeakMap<Cluster, Map<string, TopicEndpoint>>()
 
 /**
  * Waits for the join, and resolves when the running servers know this one. Clients that connect
@@ -69,9 +69,13 @@ export async function createAdapter(cluster: Cluster, options: AdapterOptions = 
   }
 }
 
-function endpointOf(cluster: Cluster, topic: string, tags: Record<string, string> | undefined): Endpoint {
-  const byTopic = endpoints.get(cluster) ?? new Map<string, Endpoint>()
-  const endpoint = byTopic.get(topic) ?? new Endpoint(cluster, topic, tags && { tags: { ...tags } })
+function endpointOf(
+  cluster: Cluster,
+  topic: string,
+  tags: Record<string, string> | undefined,
+): TopicEndpoint {
+  const byTopic = endpoints.get(cluster) ?? new Map<string, TopicEndpoint>()
+  const endpoint = byTopic.get(topic) ?? new TopicEndpoint(cluster, topic, tags && { tags: { ...tags } })
   endpoints.set(cluster, byTopic.set(topic, endpoint))
   // If calls differ in their tags, the common ones select the members of all.
   const common = Object.entries(tags ?? {}).filter(

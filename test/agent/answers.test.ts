@@ -6,7 +6,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Agent } from '../../src/agent/agent.ts'
 import { MAX_UNREAD_BYTES } from '../../src/agent/clients/push-queue.ts'
-import { Session } from '../../src/agent/clients/session.ts'
+import { RpcSession } from '../../src/agent/clients/session.ts'
 import { RpcClient, RpcClosed } from '../../src/agent/rpc/client.ts'
 import { RpcError } from '../../src/agent/rpc/errors.ts'
 import { HANDSHAKE, REQUEST_HEADER, RESPONSE_HEADER } from '../../src/agent/rpc/records.ts'
@@ -39,7 +39,7 @@ const agent: Agent = Object.assign(Object.create(null), {
 
 /** A client and a session that are connected to each other. */
 function connected(): RpcClient {
-  const session = new Session(agent, {
+  const session = new RpcSession(agent, {
     peer: 'test',
     write: (bytes) => setImmediate(() => client.data(bytes)),
     waiting: () => 0,
@@ -106,7 +106,7 @@ test('rejects a call when the agent ends in the middle of its answer', async () 
 test('stops serving a client that does not read its answers', () => {
   let written = 0
   let flow = ''
-  const session = new Session(agent, {
+  const session = new RpcSession(agent, {
     peer: 'test',
     write: (bytes) => {
       written += bytes.length

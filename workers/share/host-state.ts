@@ -26,7 +26,7 @@ import { CLOCKS_BYTES, type Replica, type ToAttached, type ToHost } from './mail
 import { memberStateOf } from './member-state.ts'
 import { type Done, MemberTags } from './member-tags.ts'
 import { ProcessLinks } from './process-links.ts'
-import { Processes, type Tags } from './processes.ts'
+import { ShareProcesses, type Tags } from './processes.ts'
 import { Succession } from './succession.ts'
 
 /** The ID of the host process itself. Other IDs are positive, and are never reused. */
@@ -77,7 +77,7 @@ export class HostState {
   readonly #settings: Settings
   readonly #environment: HostEnvironment
   readonly #self: Self
-  readonly #processes = new Processes()
+  readonly #processes = new ShareProcesses()
   readonly #tags: MemberTags
   readonly #dropped = new DroppedMessages('to-host')
   /** The open queries, ping readers and links of each attached process. */

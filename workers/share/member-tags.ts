@@ -6,7 +6,7 @@ import type { Reply } from '../../src/mail/actor.ts'
 import type { TagChange } from '../../src/mail/commands.ts'
 import { DRAIN_TAG } from '../../src/options/reserved-tags.ts'
 import type { TagsSet } from './mail.ts'
-import type { Processes, Tags } from './processes.ts'
+import type { ShareProcesses, Tags } from './processes.ts'
 
 /** Beyond this, the tag that an operator removed first is no longer hidden. */
 const MAX_HIDDEN_TAGS = 1_024
@@ -14,12 +14,12 @@ const MAX_HIDDEN_TAGS = 1_024
 export type Done = (reply: Reply<unknown>) => void
 
 export class MemberTags {
-  readonly #processes: Processes
+  readonly #processes: ShareProcesses
   readonly #set: (tags: Tags, done: Done) => void
   #published: Tags
 
   /** `published`: the current tags of the member. `set` changes them. */
-  constructor(processes: Processes, published: Tags, set: (tags: Tags, done: Done) => void) {
+  constructor(processes: ShareProcesses, published: Tags, set: (tags: Tags, done: Done) => void) {
     this.#processes = processes
     this.#published = published
     this.#set = set

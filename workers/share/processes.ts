@@ -20,7 +20,7 @@ interface Process {
   hasLeft: boolean
 }
 
-export class Processes {
+export class ShareProcesses {
   readonly #processes = new Map<number, Process>()
   overrides: Overrides = {}
 

@@ -21,7 +21,7 @@ import {
 import { RpcWriter } from '../rpc/writer.ts'
 import type { ServedCluster } from '../served-cluster.ts'
 import { type ClientSocket, MAX_UNREAD_BYTES } from './push-queue.ts'
-import { Subscriptions, type WriteBody } from './subscriptions.ts'
+import { RpcSubscriptions, type WriteBody } from './subscriptions.ts'
 
 /**
  * The size limits for a value before and after authentication. No request comes near the second.
@@ -31,10 +31,10 @@ const MAX_REQUEST_BYTES = 1024 * 1024
 /** Milliseconds before the response to a wrong token. This slows down guessing. */
 const WRONG_TOKEN_DELAY_MS = 250
 
-export class Session implements Caller {
+export class RpcSession implements Caller {
   readonly agent: ServedCluster
   readonly commands = commands
-  readonly subscriptions: Subscriptions
+  readonly subscriptions: RpcSubscriptions
   readonly #link: ClientSocket
   readonly #reader = new RpcReader(MAX_PRE_AUTH_BYTES)
   readonly #writer = new RpcWriter()
@@ -51,7 +51,7 @@ export class Session implements Caller {
   constructor(agent: ServedCluster, link: ClientSocket) {
     this.agent = agent
     this.#link = link
-    this.subscriptions = new Subscriptions(agent, link, (seq, write) => this.#message(seq, '', write))
+    this.subscriptions = new RpcSubscriptions(agent, link, (seq, write) => this.#message(seq, '', write))
     if (!this.#needsAuth) this.#reader.limit = MAX_REQUEST_BYTES
     agent.log('INFO', `agent.ipc: Accepted client: ${link.peer}`)
     agent.agentMetrics.count('agent.ipc.accept')

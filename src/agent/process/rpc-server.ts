@@ -6,7 +6,7 @@ import { chmodSync, readFileSync } from 'node:fs'
 import { createServer, type Server, type Socket } from 'node:net'
 import { clearTimeout, setTimeout } from '../../system/timers.ts'
 import { isLoopback } from '../../wire/networks.ts'
-import { Session } from '../clients/session.ts'
+import { RpcSession } from '../clients/session.ts'
 import type { ServedCluster } from '../served-cluster.ts'
 
 /**
@@ -25,7 +25,7 @@ export type RpcAddress = { readonly host: string; readonly port: number } | { re
 
 export class RpcListener {
   readonly #server: Server
-  readonly #sessions = new Map<Socket, Session>()
+  readonly #sessions = new Map<Socket, RpcSession>()
   /** Connections that were accepted before the agent was ready. */
   #early: Socket[] = []
   #agent: ServedCluster | undefined
@@ -93,7 +93,7 @@ export class RpcListener {
 
   #serve(socket: Socket, agent: ServedCluster): void {
     socket.setNoDelay(true)
-    const session = new Session(agent, {
+    const session = new RpcSession(agent, {
       peer: socket.remotePort === undefined ? 'local socket' : `${socket.remoteAddress}:${socket.remotePort}`,
       write: (bytes) => {
         socket.write(bytes)

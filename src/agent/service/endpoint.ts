@@ -24,7 +24,7 @@ interface Listening {
   readonly removeOwner: (() => void) | undefined
 }
 
-export class Endpoint {
+export class AgentEndpoint {
   readonly #address: RpcAddress
   /** Undefined for ports and for the named pipes of Windows. */
   readonly #file: string | undefined

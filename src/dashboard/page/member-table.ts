@@ -40,7 +40,7 @@ export interface Selection {
   readonly isReversed: boolean
 }
 
-export class MemberTable {
+export class PageMemberTable {
   readonly #rows = new Map<string, Row>()
 
   get size(): number {

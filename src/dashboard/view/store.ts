@@ -2,7 +2,7 @@
 import { batch, computed, effect, signal } from '@preact/signals'
 import { eventText } from '../page/event-text.ts'
 import { type Layout, MapLayout } from '../page/map-layout.ts'
-import { CONDITIONS, type Column, type Condition, MemberTable } from '../page/member-table.ts'
+import { CONDITIONS, type Column, type Condition, PageMemberTable } from '../page/member-table.ts'
 import type { EventRecord, PathRecord, SnapshotRecord } from '../records.ts'
 import { type Details, detailsOf, type Listener } from './feed.ts'
 
@@ -18,7 +18,7 @@ export interface ShownEvent {
 
 // State of the cluster
 
-export const table = new MemberTable()
+export const table = new PageMemberTable()
 /** A change counter for the table, which is not a signal itself. */
 const revision = signal(0)
 /** The member that serves the page. */

@@ -407,7 +407,9 @@ export class TcpStreams {
     else if (!self.answersTo(ping.node)) counters.add('drop.ping-for-another')
     else if (ping.link !== undefined) {
       const { id, ip } = stream
-      if (this.#listener.onLink({ stream: id, ip, source: ping.sourceNode, offer: ping.link, key: reader?.key }))
+      if (
+        this.#listener.onLink({ stream: id, ip, source: ping.sourceNode, offer: ping.link, key: reader?.key })
+      )
         return void this.#open.delete(id)
     } else {
       this.#write(stream, writeStream(writeAck(ping.seqNo, null, true), framing, 'reply'))

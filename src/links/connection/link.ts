@@ -23,8 +23,8 @@ import type { Writer } from '../write-schedule.ts'
 import { DirectConnection } from './direct-connection.ts'
 import type { Role } from './noise.ts'
 import { Batch, Outgoing } from './outbox.ts'
-import { SendWindow } from './send-window.ts'
-import { Session, type SessionTerms } from './session.ts'
+import { LinkSendWindow } from './send-window.ts'
+import { NoiseSession, type SessionTerms } from './session.ts'
 import type { Wire } from './wire.ts'
 
 /** The peer works on one write while the next one is encrypted. */
@@ -50,7 +50,7 @@ export abstract class Link implements FrameSink, Writer {
   /** What the peer has said about itself. */
   hello: Hello = NO_HELLO
   protected readonly context: LinkContext
-  protected readonly window: SendWindow
+  protected readonly window: LinkSendWindow
   protected hasReceivedFrame = false
   /** Ticks since the last bytes of the stream. */
   protected silentTicks = 0
@@ -58,7 +58,7 @@ export abstract class Link implements FrameSink, Writer {
   #isStarted = false
   /** Whether part of a frame has arrived, and the peer has not yet been shown that progress. */
   #hasPartialFrame = false
-  #session: Session | undefined
+  #session: NoiseSession | undefined
   #direct: DirectConnection | undefined
   /** Control frames go before the frames of topics. */
   readonly #control = new Fifo<Outgoing>()
@@ -71,7 +71,7 @@ export abstract class Link implements FrameSink, Writer {
 
   constructor(context: LinkContext) {
     this.context = context
-    this.window = new SendWindow(context.environment.now)
+    this.window = new LinkSendWindow(context.environment.now)
     this.#reader = new FrameReader(this, context.memory)
     context.keepTicking()
   }
@@ -131,7 +131,7 @@ export abstract class Link implements FrameSink, Writer {
     this.flushSoon()
     if (terms === undefined) return
     const seed = this.context.environment.randomKey()
-    this.#session = new Session(role, terms, seed, (records) => {
+    this.#session = new NoiseSession(role, terms, seed, (records) => {
       if (this.#write(records)) this.context.environment.free?.(records)
     })
   }
@@ -381,7 +381,7 @@ export abstract class Link implements FrameSink, Writer {
     this.move()
   }
 
-  #readRecords(session: Session, chunk: Uint8Array): void {
+  #readRecords(session: NoiseSession, chunk: Uint8Array): void {
     if (!session.isEstablished) this.flushSoon()
     let records: Uint8Array[]
     try {

@@ -8,7 +8,7 @@ import { WINDOW_BYTES } from '../frames/protocol.ts'
 /** On a shorter path the initial window carries over 200 MB/s, and a larger one only takes memory. */
 const MIN_GROWTH_RTT_MS = 5
 
-export class SendWindow {
+export class LinkSendWindow {
   /** The cost of all frames that were sent, and of those that the peer has read. */
   sent = 0
   confirmed = 0

@@ -29,7 +29,7 @@ export interface SessionTerms {
   readonly greeting: Uint8Array
 }
 
-export class Session {
+export class NoiseSession {
   #handshake: Handshake | undefined
   #ciphers: { sending: Cipher; receiving: Cipher } | undefined
   readonly #write: (pieces: Uint8Array[]) => void

@@ -2,7 +2,7 @@
  * The responses that wait for one caller. Their work is done, so a caller that reads may use all the
  * memory for responses. One that stops reading loses what others need.
  */
-import { type Batch, Outbox, type Outgoing } from '../connection/outbox.ts'
+import { type Batch, LinkOutbox, type Outgoing } from '../connection/outbox.ts'
 import type { LinkContext } from '../context.ts'
 import { numberOf } from '../frames/protocol.ts'
 import { SPARED_BYTES } from '../memory-budget.ts'
@@ -16,14 +16,14 @@ const NOT_WAITING = Number.POSITIVE_INFINITY
 
 export class Responses {
   readonly #context: LinkContext
-  readonly #outbox: Outbox
+  readonly #outbox: LinkOutbox
   readonly #onDropped: (id: number) => void
   #unreadSince = NOT_WAITING
   #rttMs = 0
 
   constructor(context: LinkContext, onDropped: (id: number) => void) {
     this.#context = context
-    this.#outbox = new Outbox(context.memory, context.memory.responses)
+    this.#outbox = new LinkOutbox(context.memory, context.memory.responses)
     this.#onDropped = onDropped
   }
 

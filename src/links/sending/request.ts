@@ -3,7 +3,7 @@
 import { type RemoteError, RequestFailed, type RequestFailure } from '../../errors/links.ts'
 import { onAbort } from '../../util/abort-signals.ts'
 import type { IdMap } from '../../util/id-map.ts'
-import { type Delivery, type Outbox, Outgoing } from '../connection/outbox.ts'
+import { type Delivery, type LinkOutbox, Outgoing } from '../connection/outbox.ts'
 import type { LinkContext } from '../context.ts'
 import { signalDeadlines } from '../frames/deadline.ts'
 import { LinkPayload } from '../frames/link-payload.ts'
@@ -50,7 +50,7 @@ export class Request extends Outgoing {
   /** Undefined until its last byte is sent. Until then, no handler can have received it. */
   carrier: Carrier | undefined
   /** The queue that it was last added to. */
-  queue: { readonly outbox: Outbox; readonly lateRequests: LateRequests } | undefined
+  queue: { readonly outbox: LinkOutbox; readonly lateRequests: LateRequests } | undefined
   /** When its last byte was sent. */
   sentAt: number | undefined
   /** Whether `request()` has returned, so that its caller is no longer on the stack. */
@@ -151,7 +151,7 @@ async function throwAtCaller(error: Error): Promise<never> {
 }
 
 /** Removes and returns the requests in a queue, or those of one topic. */
-export function removeRequests(outbox: Outbox, topic?: string): Request[] {
+export function removeRequests(outbox: LinkOutbox, topic?: string): Request[] {
   const removed = outbox.remove((item) => item instanceof Request, topic)
   return removed.filter((item) => item instanceof Request)
 }

@@ -8,7 +8,7 @@ import { messageOf } from '../../util/error-text.ts'
 import { CLOCK } from '../lead/clock.ts'
 import { listAt, textAt } from '../lead/requests.ts'
 import { Outages } from '../lead/store-log.ts'
-import { Connections, type PooledClient, type PostgresPool } from './pool.ts'
+import { PoolConnections, type PooledClient, type PostgresPool } from './pool.ts'
 
 export interface Statement {
   /** For messages. */
@@ -48,11 +48,11 @@ export function isValueRefusal(error: unknown): boolean {
 }
 
 export class Database {
-  readonly #connections: Connections
+  readonly #connections: PoolConnections
   readonly #outages: Outages
 
   constructor(pool: PostgresPool, logger: Logger | undefined) {
-    this.#connections = new Connections(pool)
+    this.#connections = new PoolConnections(pool)
     this.#outages = new Outages(logger)
   }
 

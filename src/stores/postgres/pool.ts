@@ -42,7 +42,7 @@ const MAX_ABANDONED_REQUESTS = 3
  * Takes connections from the pool. One that arrives too late for its caller goes to the next
  * caller, so a retry keeps its place in the queue of a busy pool.
  */
-export class Connections {
+export class PoolConnections {
   readonly #pool: PostgresPool
   /** At most two for each `lead()` call: a renewal and a write. */
   readonly #waiting = new Set<(client: PromiseLike<PooledClient>) => void>()

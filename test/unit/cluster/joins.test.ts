@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import type { ActorClient } from '../../../src/cluster/actor-client.ts'
-import { Joins } from '../../../src/cluster/joins.ts'
+import { JoinCalls } from '../../../src/cluster/joins.ts'
 import { MemberWaits } from '../../../src/cluster/members/wait-for.ts'
 import { SeedFunctions } from '../../../src/cluster/seed-functions.ts'
 import { ClusterClosed } from '../../../src/errors/errors.ts'
@@ -50,7 +50,7 @@ function scene(keepsSeeds = true) {
       new Promise((resolve, reject) => asked.push({ command, resolve, reject })),
   }
   const waits = new MemberWaits(() => [memberRecord('a')])
-  const joins = new Joins(client as unknown as ActorClient, functions, waits)
+  const joins = new JoinCalls(client as unknown as ActorClient, functions, waits)
   /** Answers the last command, and returns the outcome of the call. */
   const settle = async (call: Promise<unknown>, reply: unknown) => {
     await setImmediate()

@@ -3,15 +3,15 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Entries } from '../../../src/presence/entries.ts'
 import { MAX_PAGE } from '../../../src/presence/protocol.ts'
-import { Session } from '../../../src/presence/session.ts'
+import { ReaderSession } from '../../../src/presence/session.ts'
 
 const READER = { name: 'b', process: 1 }
 /** The size at which the first slot fills a page. */
 const FULL_BYTES = MAX_PAGE.bytes - 512 - '\n[0,0,'.length
 
-function sessionOf(...sizes: number[]): Session {
+function sessionOf(...sizes: number[]): ReaderSession {
   const zeros = sizes.map(() => 0)
-  return new Session(
+  return new ReaderSession(
     READER,
     { texts: sizes.map(() => '"key",0'), sincesUs: zeros, ordersUs: zeros, sizes },
     0,

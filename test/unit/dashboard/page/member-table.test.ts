@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { MemberTable, type Selection } from '../../../../src/dashboard/page/member-table.ts'
+import { PageMemberTable, type Selection } from '../../../../src/dashboard/page/member-table.ts'
 import type { MemberRecord, PathRecord, Status } from '../../../../src/dashboard/records.ts'
 
 const RANGE = { min: 2, max: 5, current: 5 }
@@ -11,8 +11,8 @@ function member(name: string, tags: Record<string, string> = {}, status: Status 
   return { name, address: '10.0.0.1', port: 7946, status, tags, incarnation: 1, versions, changedAt: null }
 }
 
-function tableOf(...members: MemberRecord[]): MemberTable {
-  const table = new MemberTable()
+function tableOf(...members: MemberRecord[]): PageMemberTable {
+  const table = new PageMemberTable()
   table.replace({ self: 'a', now: 0, members, events: [] })
   return table
 }
@@ -21,7 +21,7 @@ function path(name: string, rtt: number | null, words = 'UDP works'): PathRecord
   return { name, rtt, coordinate: null, path: words }
 }
 
-const names = (table: MemberTable, selection: Partial<Selection> = {}) =>
+const names = (table: PageMemberTable, selection: Partial<Selection> = {}) =>
   table.select({ ...ALL, ...selection }).map(({ member }) => member.name)
 
 test('finds members by all words of the filter, in names, addresses, tags and conditions', () => {
@@ -63,7 +63,7 @@ test('shows a suspicion until it is refuted or the member fails, and probes that
 })
 
 test('derives open suspicions from the events of a snapshot', () => {
-  const table = new MemberTable()
+  const table = new PageMemberTable()
   const members = [member('a'), { ...member('b'), changedAt: 20 }, { ...member('c'), changedAt: 5 }]
   const suspicion = (name: string) => ({ type: 'suspect', at: 10, member: name, accuser: 'a' }) as const
   table.replace({ self: 'a', now: 30, members, events: [suspicion('b'), suspicion('c')] })

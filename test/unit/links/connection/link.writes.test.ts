@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Link } from '../../../../src/links/connection/link.ts'
-import { type Batch, Outbox } from '../../../../src/links/connection/outbox.ts'
-import { SendWindow } from '../../../../src/links/connection/send-window.ts'
+import { type Batch, LinkOutbox } from '../../../../src/links/connection/outbox.ts'
+import { LinkSendWindow } from '../../../../src/links/connection/send-window.ts'
 import { wireOf } from '../../../../src/links/connection/wire.ts'
 import type { LinkStreams } from '../../../../src/links/context.ts'
 import { PayloadReads } from '../../../../src/links/frames/payload-reads.ts'
@@ -19,7 +19,7 @@ import { fake, KiB, large, sized, surroundings } from '../parts.ts'
 import { numbers } from '../scene.ts'
 
 class BareLink extends Link {
-  readonly outbox = new Outbox(this.context.memory)
+  readonly outbox = new LinkOutbox(this.context.memory)
   progress = 0
   handle(): void {}
   onAuthenticated(): void {}
@@ -270,7 +270,7 @@ test('passes on text unless most samples were read as bytes, and samples again a
 
 test('measures a round trip from the first bytes to their whole credit', () => {
   let now = 0
-  const window = new SendWindow(() => (now += 10))
+  const window = new LinkSendWindow(() => (now += 10))
   window.onSent(0)
   now += 100
   window.onSent(128)

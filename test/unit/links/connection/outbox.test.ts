@@ -1,7 +1,7 @@
 /** The queues of a link at their exact limits, and the record of what they have lost. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Batch, Outbox, type Outgoing } from '../../../../src/links/connection/outbox.ts'
+import { Batch, LinkOutbox, type Outgoing } from '../../../../src/links/connection/outbox.ts'
 import {
   FRAME,
   FRAME_COST_BYTES,
@@ -17,13 +17,13 @@ import { KiB, large, MiB, sized, surroundings } from '../parts.ts'
 import { numbers } from '../scene.ts'
 
 const { lane: LANE } = OVERHEAD_BYTES
-const drain = (outbox: Outbox, limit = MiB) => outbox.take(new Batch(limit), () => undefined)
-function stall(queue: Outbox | Responses): void {
+const drain = (outbox: LinkOutbox, limit = MiB) => outbox.take(new Batch(limit), () => undefined)
+function stall(queue: LinkOutbox | Responses): void {
   for (let i = 0; i < STALL_TICKS; i++) queue.tick(0)
 }
 function queued(...items: Outgoing[]) {
   const memory = new MemoryBudget()
-  const outbox = new Outbox(memory)
+  const outbox = new LinkOutbox(memory)
   for (const item of items) outbox.push(item)
   return { memory, outbox }
 }
@@ -37,7 +37,7 @@ test('takes frames up to the byte before each limit', () => {
     memory.queued.bytes = memory.queued.maxBytes
     assert.deepEqual(outbox.hasRoomFor(sized(100)), spare === 1)
     memory.held.bytes = memory.maxBytes
-    assert.deepEqual(new Outbox(memory).hasRoomFor(sized(64 * KiB + 1 - spare)), spare === 1)
+    assert.deepEqual(new LinkOutbox(memory).hasRoomFor(sized(64 * KiB + 1 - spare)), spare === 1)
   }
 })
 
@@ -59,7 +59,7 @@ test('makes a publisher wait from the first byte above its share', () => {
   }
 })
 
-for (const [cause, act] of Object.entries<(outbox: Outbox) => unknown>({
+for (const [cause, act] of Object.entries<(outbox: LinkOutbox) => unknown>({
   'another topic has sent the excess': (outbox) => drain(outbox, 1),
   'the excess is removed from another topic': (outbox) => outbox.remove(({ topic }) => topic === 'u'),
   'its own frames are removed': (outbox) => outbox.remove(() => true, 't'),
@@ -104,7 +104,7 @@ for (const [when, topics, isKept, act] of [
   ['among 17', 17, false, () => undefined],
   ['after a removal', 2, false, (outbox) => outbox.remove(() => false)],
   ['after its throttle', 2, false, (outbox) => outbox.throttle('0', 0) && outbox.resume('0')],
-] satisfies [string, number, boolean, (outbox: Outbox) => unknown][])
+] satisfies [string, number, boolean, (outbox: LinkOutbox) => unknown][])
   test(`${isKept ? 'keeps' : 'forgets'} the place of an idle topic ${when}`, () => {
     const { outbox } = queued(...Array.from({ length: topics }, (_, i) => sized(100, `${i}`)))
     drain(outbox)

@@ -4,11 +4,11 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { VERSION } from '../../../../src/util/version.ts'
-import { Processes, type Tags } from '../../../../workers/share/processes.ts'
+import { ShareProcesses, type Tags } from '../../../../workers/share/processes.ts'
 import { checkout } from '../../../support/checkout.ts'
 
-function processesWith(...tags: Tags[]): Processes {
-  const processes = new Processes()
+function processesWith(...tags: Tags[]): ShareProcesses {
+  const processes = new ShareProcesses()
   for (const [id, one] of tags.entries()) processes.add(id, one)
   return processes
 }
