@@ -9,7 +9,7 @@ import { Detector } from '../src/detector/detector.ts'
 import { Gossip } from '../src/gossip/gossip.ts'
 import type { Mailbox } from '../src/mail/actor.ts'
 import type { ToDetector, ToGossip } from '../src/mail/mail.ts'
-import { checkOptions } from '../src/options/options.ts'
+import { validateOptions } from '../src/options/options.ts'
 import { Counters } from '../src/util/counters.ts'
 import { fillFrom, SeededRandom } from '../src/util/random.ts'
 import { makeCompound, PacketReader } from '../src/wire/framing/packet.ts'
@@ -33,7 +33,7 @@ const EVENTS = 10
 const FIRST_TIME = 100_000
 const FRAMING = { compression: false, label: new Uint8Array(0) }
 const SELF = { name: 'self', ip: '127.0.0.1', port: 7946, bindPort: 7946 }
-const SETTINGS = checkOptions({ nodeName: 'self', compression: false, hostStall: { after: 0 } }, 'self')
+const SETTINGS = validateOptions({ nodeName: 'self', compression: false, hostStall: { after: 0 } }, 'self')
 
 /** The bytes that one call of `run` leaves behind on average. */
 function allocated(run: (i: number) => void, times = TIMES): number {

@@ -111,7 +111,7 @@ class RunQueue {
     this.#waiting.push({ event, self, handlers, bytes })
     this.#bytes += bytes
     while (this.#bytes > MAX_QUEUED_BYTES && this.length > 1) this.#drop()
-    this.#next()
+    this.#startNext()
     this.#watch()
   }
 
@@ -135,7 +135,7 @@ class RunQueue {
     this.#environment.log('WARN', `agent: Script ${names} is too slow, dropping events`)
   }
 
-  #next(): void {
+  #startNext(): void {
     if (this.#running >= this.#concurrency) return
     const next = this.#take()
     if (next === undefined) return
@@ -149,7 +149,7 @@ class RunQueue {
     this.#running += 1
     void this.#runAll(next).finally(() => {
       this.#running -= 1
-      this.#next()
+      this.#startNext()
       this.#watch()
     })
   }

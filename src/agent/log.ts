@@ -42,7 +42,7 @@ export class AgentLog {
 
   log(level: Level, text: string): void {
     // The output of a script ends with a line end, which would add an empty line.
-    const line = `${stamp(this.#date())} [${level}] ${text.endsWith('\n') ? text.slice(0, -1) : text}`
+    const line = `${timestamp(this.#date())} [${level}] ${text.endsWith('\n') ? text.slice(0, -1) : text}`
     this.#lines.push(line)
     if (this.#lines.length > MAX_BUFFERED_LINES) this.#lines.shift()
     for (const [listener, min] of this.#listeners) if (reaches(line, min)) listener(line)
@@ -78,7 +78,7 @@ export function textLine(line: string): string {
 }
 
 /** Local time as `2006/01/02 15:04:05`. */
-export function stamp(date: Date): string {
+export function timestamp(date: Date): string {
   const two = (number: number) => String(number).padStart(2, '0')
   const day = `${date.getFullYear()}/${two(date.getMonth() + 1)}/${two(date.getDate())}`
   return `${day} ${two(date.getHours())}:${two(date.getMinutes())}:${two(date.getSeconds())}`

@@ -14,7 +14,7 @@ const CONNECT_TIMEOUT_MS = 10_000
 
 /** Resolves with a client after the handshake and, with a key, after authentication. */
 export async function dialAgent(address: string, authKey: string): Promise<RpcClient> {
-  const socket = await opened(targetOf(address))
+  const socket = await openSocket(targetOf(address))
   socket.setNoDelay(true)
   const client = new RpcClient({
     write: (bytes) => {
@@ -22,9 +22,9 @@ export async function dialAgent(address: string, authKey: string): Promise<RpcCl
     },
     close: () => socket.destroy(),
   })
-  socket.on('data', (bytes) => client.data(bytes))
-  socket.on('error', (error) => client.ended(error))
-  socket.on('close', () => client.ended())
+  socket.on('data', (bytes) => client.onData(bytes))
+  socket.on('error', (error) => client.onEnded(error))
+  socket.on('close', () => client.onEnded())
   // An agent that accepts the connection may not respond.
   const timeout = setTimeout(() => client.close(), CONNECT_TIMEOUT_MS)
   try {
@@ -52,7 +52,7 @@ function targetOf(address: string): DialTarget {
   }
 }
 
-function opened(target: DialTarget): Promise<Socket> {
+function openSocket(target: DialTarget): Promise<Socket> {
   const { host } = 'path' in target ? { host: '' } : target
   const shown = 'path' in target ? `unix ${target.path}` : `tcp ${formatAddress(host, target.port)}`
   return new Promise((resolve, reject) => {

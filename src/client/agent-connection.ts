@@ -20,7 +20,7 @@ const CHECK_INTERVAL_MS = 10_000
 const CHECK_TIMEOUT_MS = 10_000
 
 /** One connection after its handshake. */
-export interface CheckedSession {
+export interface MonitoredSession {
   /** Resolves when the agent has responded. */
   check(): Promise<void>
   close(): void
@@ -34,7 +34,7 @@ export interface Timers {
   schedule(ms: number, run: () => void): () => void
 }
 
-export interface AgentConnectionContext<Opened extends CheckedSession> extends Timers {
+export interface AgentConnectionContext<Opened extends MonitoredSession> extends Timers {
   /** The timeout for the first session, in milliseconds. */
   readonly timeout: number
   /**
@@ -53,7 +53,7 @@ export interface AgentConnectionContext<Opened extends CheckedSession> extends T
   random(): number
 }
 
-export class AgentConnection<Opened extends CheckedSession> {
+export class AgentConnection<Opened extends MonitoredSession> {
   readonly #context: AgentConnectionContext<Opened>
   readonly #waiting = new Set<(session: Opened) => void>()
   #session: Opened | undefined

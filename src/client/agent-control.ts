@@ -1,6 +1,6 @@
 /** `client.agent`: the agent itself, which other applications on the host may use too. */
 
-import { assertKnownOptions, assertSignal } from '../options/checks.ts'
+import { assertKnownOptions, assertSignal } from '../options/validation.ts'
 import { copyOf } from '../util/copy.ts'
 import { errorOf, type MemberPatterns } from './agent-session.ts'
 import type { Connections } from './connections.ts'

@@ -67,15 +67,15 @@ export class AgentSession {
   }
 
   /** `now`: milliseconds of the wall clock. */
-  data(bytes: Uint8Array, now: number): void {
+  onData(bytes: Uint8Array, now: number): void {
     this.lastSeenAt = now
-    this.#rpc.data(bytes)
+    this.#rpc.onData(bytes)
   }
 
   /** The connection has closed. All in-flight calls reject. */
-  ended(cause?: unknown): void {
+  onEnded(cause?: unknown): void {
     this.#hasEnded = true
-    this.#rpc.ended(cause)
+    this.#rpc.onEnded(cause)
   }
 
   /** The reason of the end. */

@@ -4,15 +4,15 @@
  */
 
 import { AgentUnavailable, ClientClosed } from '../errors/agent.ts'
-import { throwIfAborted } from '../options/checks.ts'
+import { throwIfAborted } from '../options/validation.ts'
 import { onAbort } from '../util/abort-signals.ts'
-import type { AgentConnection, CheckedSession, Timers } from './agent-connection.ts'
+import type { AgentConnection, MonitoredSession, Timers } from './agent-connection.ts'
 import { errorOf } from './agent-session.ts'
 
 /** Further calls reject immediately. */
 const MAX_WAITING_CALLS = 16_384
 
-export interface CallsContext<Opened extends CheckedSession> extends Pick<Timers, 'schedule'> {
+export interface CallsContext<Opened extends MonitoredSession> extends Pick<Timers, 'schedule'> {
   readonly connection: Pick<AgentConnection<Opened>, 'whenOpen'>
   /** The agent's address, for errors. */
   readonly address: string
@@ -24,7 +24,7 @@ export interface CallsContext<Opened extends CheckedSession> extends Pick<Timers
   waits(isWaiting: boolean): void
 }
 
-export class Calls<Opened extends CheckedSession> {
+export class Calls<Opened extends MonitoredSession> {
   readonly #context: CallsContext<Opened>
   /** Ends each call without a result. */
   readonly #waiting = new Set<() => void>()

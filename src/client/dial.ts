@@ -54,17 +54,17 @@ export async function dial<Value>(
     })
     hold.add(socket)
     const read = (bytes: Uint8Array) => {
-      agent.data(bytes.subarray(0, MAX_READ_BYTES), date())
+      agent.onData(bytes.subarray(0, MAX_READ_BYTES), date())
       if (bytes.length <= MAX_READ_BYTES) return socket.resume()
       socket.pause()
       return setImmediate(() => read(bytes.subarray(MAX_READ_BYTES)))
     }
     socket.on('data', read)
-    socket.on('error', (error) => agent.ended(error))
+    socket.on('error', (error) => agent.onEnded(error))
     socket.on('close', () => {
       hold.delete(socket)
       over?.removeEventListener('abort', abort)
-      agent.ended()
+      agent.onEnded()
       void agent.endReason().then(ended)
     })
     stop.signal.addEventListener('abort', () => agent.close(), { once: true })

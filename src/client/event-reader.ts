@@ -6,7 +6,7 @@
 
 import { eventsSettings } from '../cluster/events/events-options.ts'
 import { isMemberEventType } from '../mail/event-records.ts'
-import { assertKnownOptions } from '../options/checks.ts'
+import { assertKnownOptions } from '../options/validation.ts'
 import { AsyncQueue } from '../util/async-queue.ts'
 import type { ClientEvent, ClientEventType } from './event-types.ts'
 import type { Member } from './member.ts'

@@ -9,7 +9,7 @@
 import type { RpcMember, StreamRecord, U64 } from '../agent/rpc/records.ts'
 import { isMemberEventType } from '../mail/event-records.ts'
 import { withMethods } from '../mail/payload.ts'
-import type { CheckedSession } from './agent-connection.ts'
+import type { MonitoredSession } from './agent-connection.ts'
 import type { AgentSession } from './agent-session.ts'
 import type { ClientEvent, QueryEvent } from './event-types.ts'
 import { MemberList } from './members.ts'
@@ -21,7 +21,7 @@ import { MemberList } from './members.ts'
 const SETTLING_MS = 9_000
 /**
  * Events queued until a connection's first member list. Beyond this, the newest are dropped and
- * reported as `lagged`.
+ * reported as `onLagged`.
  */
 const MAX_EARLY_EVENTS = 4_096
 /** An agent drops events for a slow client only when this many are queued. */
@@ -39,7 +39,7 @@ export interface FeedContext {
 }
 
 /** A connection whose events and member list are known. */
-export class FollowedAgent implements CheckedSession {
+export class FollowedAgent implements MonitoredSession {
   readonly agent: AgentSession
   readonly #feed: Feed
   members: readonly RpcMember[] = []
@@ -72,7 +72,7 @@ export class FollowedAgent implements CheckedSession {
   begin(): void {
     this.#isLive = true
     for (const record of this.early.splice(0)) this.#feed.take(this.agent, record)
-    if (this.#lost > 0) this.#feed.lagged(this.#lost)
+    if (this.#lost > 0) this.#feed.onLagged(this.#lost)
   }
 
   /**
@@ -116,7 +116,7 @@ export class Feed {
    * Listeners that are added right after the first connection get all events, but none for the
    * existing members.
    */
-  opened(followed: FollowedAgent): void {
+  onOpened(followed: FollowedAgent): void {
     const { emit, date, now, defer } = this.#context
     const isFirst = this.#openedAt === undefined
     this.#openedAt = now()
@@ -129,7 +129,7 @@ export class Feed {
     followed.begin()
   }
 
-  lost(agent: AgentSession, error: Error): void {
+  onLost(agent: AgentSession, error: Error): void {
     this.#lastSeenAt = agent.lastSeenAt
     this.#context.emit({ type: 'disconnected', error })
   }
@@ -153,15 +153,15 @@ export class Feed {
    * An agent of Folkmoot tells how many events it has dropped, since this client was too slow. Some
    * may have been about members.
    */
-  #lostByAgent(agent: AgentSession, count: number): void {
+  #onLostByAgent(agent: AgentSession, count: number): void {
     // Without the connection, the next one brings the list.
     this.refresh(agent).then(
-      () => this.lagged(count),
+      () => this.onLagged(count),
       () => undefined,
     )
   }
 
-  lagged(count: number): void {
+  onLagged(count: number): void {
     this.#context.emit({ type: 'lagged', count, members: this.members.all() })
   }
 
@@ -170,7 +170,7 @@ export class Feed {
     if ('members' in record) {
       if (isMemberEventType(record.event))
         for (const event of this.members.apply(record.event, record.members)) emit(event)
-      else if (record.event === 'lagged') this.#lostByAgent(agent, Number(record.count))
+      else if (record.event === 'lagged') this.#onLostByAgent(agent, Number(record.count))
       return
     }
     const { name, lTime } = record

@@ -3,8 +3,8 @@
  * the result.
  */
 import type { AgentKeyResult } from '../errors/agent.ts'
-import { assertKnownOptions } from '../options/checks.ts'
-import { checkKey } from '../options/key.ts'
+import { validateKey } from '../options/key.ts'
+import { assertKnownOptions } from '../options/validation.ts'
 import type { Connections } from './connections.ts'
 
 export interface KeyOptions {
@@ -50,7 +50,7 @@ export class Keys {
   ): Promise<AgentKeyResult> {
     const call = `keys.${operation}`
     assertKnownOptions(call, options, ['signal'])
-    const text = Buffer.from(checkKey('key', key)).toString('base64')
+    const text = Buffer.from(validateKey('key', key)).toString('base64')
     return this.#connections.callApart(call, (agent) => agent.changeKey(operation, text), options.signal)
   }
 }

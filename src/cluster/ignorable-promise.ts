@@ -25,7 +25,7 @@ class IgnorablePromise<Value> extends Promise<Value> {
       // An error's stack includes the awaiting line only while the promise has no other callback,
       // so this one is attached just before it rejects.
       promise.then(resolve, (error: unknown) => {
-        ignorable.#neverUnhandled()
+        ignorable.#ignoreRejection()
         reject(error)
         defer(() => {
           if (!ignorable.#isAwaited) onIgnored(error)
@@ -44,7 +44,7 @@ class IgnorablePromise<Value> extends Promise<Value> {
     return super.then(onFulfilled, onRejected)
   }
 
-  #neverUnhandled(): void {
+  #ignoreRejection(): void {
     super.then(undefined, () => undefined)
   }
 }

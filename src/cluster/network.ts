@@ -13,7 +13,7 @@ import {
 import type { CompletedPingBatch, MemberLife } from '../mail/commands.ts'
 import type { Member } from '../mail/member.ts'
 import type { MemberPath, NetworkCoordinate, PathReport, ProbePath } from '../mail/network-types.ts'
-import { assertOptions } from '../options/checks.ts'
+import { assertOptions } from '../options/validation.ts'
 import { onAbort } from '../util/abort-signals.ts'
 import { textOf } from '../util/bytes.ts'
 import { copyOf } from '../util/copy.ts'
@@ -78,14 +78,14 @@ export class NetworkCalls {
   }
 
   async rtt(one: string, other = this.#context.ownName): Promise<number | undefined> {
-    checkName('rtt', one)
-    checkName('rtt', other)
-    const [distance] = await this.#distances('rtt', other, [one])
+    validateName('rtt', one)
+    validateName('rtt', other)
+    const [distance] = await this.#fetchDistances('rtt', other, [one])
     return distance ?? undefined
   }
 
   async coordinate(name = this.#context.ownName): Promise<NetworkCoordinate | undefined> {
-    checkName('coordinate', name)
+    validateName('coordinate', name)
     const { ask, ownName, hasCoordinates } = this.#context
     if (!hasCoordinates && name === ownName) throw new CoordinatesDisabled('coordinate')
     return (await ask('coordinate', { type: 'coordinate', name })) ?? undefined
@@ -106,7 +106,7 @@ export class NetworkCalls {
   async nearest(options: NearestOptions): Promise<Near[]> {
     assertOptions('nearest', options)
     const { count = 1, from = this.#context.ownName, filter = {} } = options
-    checkName('nearest', from)
+    validateName('nearest', from)
     if (!Number.isInteger(count) || count < 1) {
       throw new InvalidArgument(`nearest: count must be a positive integer, not ${messageOf(count)}`)
     }
@@ -114,7 +114,7 @@ export class NetworkCalls {
     const members = this.#context
       .members({ ...filter, status: filter?.status ?? 'alive' })
       .filter(({ name }) => name !== from)
-    const distances = await this.#distances('nearest', from, namesOf(members))
+    const distances = await this.#fetchDistances('nearest', from, namesOf(members))
     const near: Near[] = []
     for (const [index, member] of members.entries()) {
       const rtt = distances[index]
@@ -124,7 +124,7 @@ export class NetworkCalls {
   }
 
   async ping(name: string): Promise<{ rtt: number }> {
-    checkName('ping', name)
+    validateName('ping', name)
     const member = this.#context.member(name)
     if (member === undefined) throw new UnknownMember(name)
     const command = { type: 'ping', name, ip: member.address, port: member.port } as const
@@ -137,7 +137,7 @@ export class NetworkCalls {
    * members are being checked.
    */
   async probe(name: string): Promise<MemberLife> {
-    checkName('probe', name)
+    validateName('probe', name)
     return this.#context.ask('probe', { type: 'probe', name })
   }
 
@@ -159,7 +159,7 @@ export class NetworkCalls {
     return found
   }
 
-  async #distances(call: string, from: string, all: string[]): Promise<(number | null)[]> {
+  async #fetchDistances(call: string, from: string, all: string[]): Promise<(number | null)[]> {
     const distances: (number | null)[] = []
     for (const names of slices(all)) {
       const slice = await this.#context.ask(call, { type: 'distances', from, names })
@@ -169,7 +169,7 @@ export class NetworkCalls {
   }
 }
 
-function checkName(call: string, name: unknown): void {
+function validateName(call: string, name: unknown): void {
   if (typeof name !== 'string') throw new InvalidArgument(`${call}: a member's name must be a string`)
 }
 

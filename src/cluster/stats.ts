@@ -50,7 +50,7 @@ export class ClusterStats {
   }
 
   async stats(): Promise<Stats> {
-    const reports = await this.#reports('stats')
+    const reports = await this.#collectReports('stats')
     const [detector, gossip, dispatch] = [reports.detector, reports.gossip, reports.dispatch].map(flatten)
     const serf: Record<string, number | string> = { encrypted: gossip.keys > 0 ? 'true' : 'false' }
     for (const name of SERF_STATS) serf[name] = gossip[name]
@@ -66,7 +66,7 @@ export class ClusterStats {
   }
 
   async metrics(labels: MetricLabels, isShared: boolean): Promise<Metric[]> {
-    const { detector, gossip, dispatch } = await this.#reports('metrics')
+    const { detector, gossip, dispatch } = await this.#collectReports('metrics')
     const reports = new Map<ActorName, Report>([
       ['detector', withInitialSeries('detector', detector)],
       ['gossip', withInitialSeries('gossip', gossip)],
@@ -79,7 +79,7 @@ export class ClusterStats {
     return [...ofMember, ...ofProcess].sort((a, b) => (a.name < b.name ? -1 : 1))
   }
 
-  async #reports(call: string): Promise<Record<ActorName, Report>> {
+  async #collectReports(call: string): Promise<Record<ActorName, Report>> {
     const [detector, gossip, dispatch] = await Promise.all([
       this.#ask(call, { type: 'metrics', of: 'detector' }),
       this.#ask(call, { type: 'metrics', of: 'gossip' }),

@@ -43,7 +43,7 @@ export class ClusterWatch {
     // An event iterator would keep unanswered queries open, and `drain()` would wait for them.
     cluster.on('query', async (query) => {
       this.view.apply(query, Date.now())
-      this.streams.changed()
+      this.streams.onChanged()
     })
     void this.#follow()
     const looking = setInterval(() => {
@@ -115,7 +115,7 @@ export class ClusterWatch {
       if (event.type === 'member-failed') await Promise.race([this.#learn(), sleep(ACCUSER_TIMEOUT_MS)])
       this.view.apply(event, Date.now())
       if (isFirst) await this.#learn()
-      this.streams.changed()
+      this.streams.onChanged()
     }
     this.#isOver = true
     this.streams.close()
@@ -126,7 +126,7 @@ export class ClusterWatch {
     // This rejects while the actors restart, and after the shutdown.
     const history = await this.#cluster.history().catch(() => [])
     this.view.learn(history, Date.now())
-    if (this.view.log.last !== before) this.streams.changed()
+    if (this.view.log.last !== before) this.streams.onChanged()
   }
 }
 

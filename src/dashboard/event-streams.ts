@@ -73,7 +73,7 @@ export class EventStreams {
   }
 
   /** Called after new events. */
-  changed(): void {
+  onChanged(): void {
     if (this.isEmpty) return
     this.#gathering ??= setTimeout(() => {
       this.#gathering = undefined

@@ -6,7 +6,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Cluster } from '../cluster/cluster.ts'
 import { InvalidArgument } from '../errors/errors.ts'
-import { assertKnownOptions } from '../options/checks.ts'
+import { assertKnownOptions } from '../options/validation.ts'
 import { isServerClosed } from './closing-server.ts'
 import { HealthChecks, sendJson } from './health.ts'
 import { HttpInterface } from './http-interface.ts'

@@ -18,41 +18,41 @@ export type WatchdogPlacement = 'beside' | 'inside'
 export type MainThreadState = 'stalled' | 'recovered'
 
 /**
- * Checks per stall threshold, so a report is at most 20% late. Each check and each heartbeat wakes
- * a thread: with 20 checks, heartbeats alone took a third of an idle member's CPU time.
+ * Samples per stall threshold, so a report is at most 20% late. Each sample and each heartbeat wakes
+ * a thread: with 20 samples, heartbeats alone took a third of an idle member's CPU time.
  */
-const CHECKS_PER_STALL = 5
-const MIN_CHECK_INTERVAL_MS = 10
-const MAX_CHECK_INTERVAL_MS = 1_000
+const SAMPLES_PER_STALL = 5
+const MIN_SAMPLE_INTERVAL_MS = 10
+const MAX_SAMPLE_INTERVAL_MS = 1_000
 /**
- * If the thread is awake anyway and this fraction of the interval has passed, the check runs early,
- * which saves a wake-up.
+ * If the thread is awake anyway and this fraction of the interval has passed, the sample is taken
+ * early, which saves a wake-up.
  */
-const EARLY_CHECK_FRACTION = 0.1
+const EARLY_SAMPLE_FRACTION = 0.1
 /** The main thread has recovered after this long with steady heartbeats. */
 const RECOVERY_MS = 500
 
-/** The check interval in milliseconds for a stall threshold. Heartbeats come twice as often. */
+/** The sample interval in milliseconds for a stall threshold. Heartbeats come twice as often. */
 export function heartbeatInterval(after: number): number {
   return Math.min(
-    MAX_CHECK_INTERVAL_MS,
-    Math.max(MIN_CHECK_INTERVAL_MS, Math.floor(after / CHECKS_PER_STALL)),
+    MAX_SAMPLE_INTERVAL_MS,
+    Math.max(MIN_SAMPLE_INTERVAL_MS, Math.floor(after / SAMPLES_PER_STALL)),
   )
 }
 
 /**
  * Detects stalls from the heartbeat counter.
  *
- * A late check means that the whole process was suspended, or that the machine starved both
- * threads, so that time does not count. If the detector runs in the main thread, a late check is
+ * A late sample means that the whole process was suspended, or that the machine starved both
+ * threads, so that time does not count. If the detector runs in the main thread, a late sample is
  * itself the stall, which is reported once it is over.
  */
 export class MainThreadWatchdog {
   readonly #after: number
   readonly #interval: number
   readonly #placement: WatchdogPlacement
-  #checkAt = Number.POSITIVE_INFINITY
-  #checkedAt = 0
+  #sampleAt = Number.POSITIVE_INFINITY
+  #sampledAt = 0
   #heartbeats = 0
   /** When the counter was last seen to have changed. */
   #changedAt = 0
@@ -72,14 +72,14 @@ export class MainThreadWatchdog {
   }
 
   get wakeAt(): number {
-    return this.#checkAt
+    return this.#sampleAt
   }
 
   begin(now: number, heartbeats: number): void {
     this.#heartbeats = heartbeats
     this.#changedAt = now
-    this.#checkedAt = now
-    this.#checkAt = now + this.#interval
+    this.#sampledAt = now
+    this.#sampleAt = now + this.#interval
   }
 
   /** How long the main thread has been stalled, or was stalled before it recovered. */
@@ -88,19 +88,20 @@ export class MainThreadWatchdog {
   }
 
   /**
-   * Checks the counter if that is due, and returns any state change. Call it in every turn, and
+   * Samples the counter if that is due, and returns any state change. Call it in every turn, and
    * call `reset` after `recovered`.
    */
-  check(now: number, heartbeats: number): MainThreadState | undefined {
-    if (now < this.#checkAt && now < this.#checkedAt + EARLY_CHECK_FRACTION * this.#interval) return undefined
-    const late = Math.max(0, now - this.#checkAt)
-    const sinceLastCheck = now - this.#checkedAt
-    this.#checkedAt = now
-    // Check more often during a stall, to detect its end sooner.
-    this.#checkAt = now + (this.isStalled ? this.#interval / 4 : this.#interval)
+  sample(now: number, heartbeats: number): MainThreadState | undefined {
+    if (now < this.#sampleAt && now < this.#sampledAt + EARLY_SAMPLE_FRACTION * this.#interval)
+      return undefined
+    const late = Math.max(0, now - this.#sampleAt)
+    const sinceLastSample = now - this.#sampledAt
+    this.#sampledAt = now
+    // Sample more often during a stall, to detect its end sooner.
+    this.#sampleAt = now + (this.isStalled ? this.#interval / 4 : this.#interval)
     if (this.#placement === 'inside' && late >= this.#after && !this.isStalled)
       return this.#stall(now - late, now)
-    if (late > this.#interval) this.#changedAt += sinceLastCheck
+    if (late > this.#interval) this.#changedAt += sinceLastSample
     if (heartbeats === this.#heartbeats) return this.#onSilence(now)
     this.#heartbeats = heartbeats
     return this.#onHeartbeat(now)
@@ -118,8 +119,8 @@ export class MainThreadWatchdog {
     if (this.isStalled) return undefined
     const stallsAt = this.#changedAt + this.#after
     if (now >= stallsAt) return this.#stall(this.#changedAt, now)
-    // An early check shifts the later ones, which must not delay the report.
-    this.#checkAt = Math.min(this.#checkAt, stallsAt)
+    // An early sample shifts the later ones, which must not delay the report.
+    this.#sampleAt = Math.min(this.#sampleAt, stallsAt)
     return undefined
   }
 
@@ -182,7 +183,7 @@ export class MainThreadPolicy implements TimedPart {
     const { environment, clock, settings } = this.#context
     const { mainThread, gossip } = environment
     const watchdog = this.#watchdog
-    const state = watchdog?.check(clock.now, mainThread.heartbeats())
+    const state = watchdog?.sample(clock.now, mainThread.heartbeats())
     if (watchdog === undefined || state === undefined) return
     const stalledFor = Math.round(watchdog.stalledFor(clock.now))
     if (state === 'stalled') this.#onStall(stalledFor)

@@ -19,7 +19,7 @@ import { formatAddress } from '../wire/address.ts'
 import { type Checksum, COMPOUND, CRC_BYTES, maxMessageBytes } from '../wire/framing/framing.ts'
 import { makeCompound, writePacket } from '../wire/framing/packet.ts'
 import { MESSAGE } from '../wire/message-types.ts'
-import { FAN_OUT_MARK, isFanOutMark } from '../wire/messages/fan-out-mark.ts'
+import { FAN_OUT_FLAG, isFanOutFlag } from '../wire/messages/fan-out-flag.ts'
 import type { DetectorContext } from './context.ts'
 import { SAFE_PACKET_BYTES } from './packet-sender.ts'
 
@@ -156,22 +156,22 @@ export class PathMtu {
 
 /**
  * Splits a compound into several of at most `maxBytes` bytes each, except for single messages. The
- * last messages come first, since gossip puts the newest events in front. Each keeps the mark of a
+ * last messages come first, since gossip puts the newest events in front. Each keeps the flag of a
  * fan-out.
  */
 function split(compound: Uint8Array, maxBytes: number): Uint8Array[] {
   const parts = partsOf(compound)
-  const isMarked = parts[0][0] === MESSAGE.nack && isFanOutMark(parts[0], 1, parts[0].length)
-  const mark = isMarked ? parts.splice(0, 1) : []
+  const hasFlag = parts[0][0] === MESSAGE.nack && isFanOutFlag(parts[0], 1, parts[0].length)
+  const flag = hasFlag ? parts.splice(0, 1) : []
   const packets: Uint8Array[] = []
   while (parts.length > 0) {
     let start = parts.length
-    let length = COMPOUND.overhead + mark.length * (COMPOUND.perPart + FAN_OUT_MARK.length)
+    let length = COMPOUND.overhead + flag.length * (COMPOUND.perPart + FAN_OUT_FLAG.length)
     do {
       start -= 1
       length += COMPOUND.perPart + parts[start].length
     } while (start > 0 && length + COMPOUND.perPart + parts[start - 1].length <= maxBytes)
-    const some = [...mark, ...parts.splice(start)]
+    const some = [...flag, ...parts.splice(start)]
     packets.push(some.length === 1 ? some[0] : makeCompound(some))
   }
   return packets

@@ -97,7 +97,7 @@ export class Dispatch implements Actor<ToDispatch> {
         this.#memberFiles.onLeave()
         break
       case 'file':
-        this.#files.finished(mail.operationId, mail.outcome)
+        this.#files.onFinished(mail.operationId, mail.outcome)
         break
       case 'events-handled':
       case 'mirror-applied':

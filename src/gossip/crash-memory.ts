@@ -54,7 +54,7 @@ export class CrashMemory {
   }
 
   /** Stores the four numbers. */
-  note(incarnation: number, memberTime: number, eventTime: number, queryTime: number): void {
+  saveNumbers(incarnation: number, memberTime: number, eventTime: number, queryTime: number): void {
     const numbers = this.#numbers
     numbers[0] = incarnation
     numbers[1] = memberTime
@@ -63,12 +63,12 @@ export class CrashMemory {
   }
 
   /** Stores the encoded tags, which must be within their limit. */
-  tags(meta: Uint8Array): void {
+  saveTags(meta: Uint8Array): void {
     this.#bytes.set(meta, TAGS_OFFSET + 2)
     this.#view.setUint16(TAGS_OFFSET, meta.length + 1)
   }
 
-  keys(keys: readonly Uint8Array[]): void {
+  saveKeys(keys: readonly Uint8Array[]): void {
     let at = KEYS_OFFSET + 2
     for (const key of keys) {
       this.#bytes[at] = key.length
@@ -78,7 +78,7 @@ export class CrashMemory {
     this.#view.setUint16(KEYS_OFFSET, keys.length + 1)
   }
 
-  verification({ verifyIncoming, verifyOutgoing }: Verification): void {
+  saveVerification({ verifyIncoming, verifyOutgoing }: Verification): void {
     this.#bytes[VERIFY_OFFSET] = 4 + (verifyIncoming ? 1 : 0) + (verifyOutgoing ? 2 : 0)
   }
 

@@ -169,7 +169,7 @@ export class MessageRouter {
     const { nodeStart, nodeEnd, lamportTime, sender } = intent
     const leaveAction = intent.prune ? 'prune' : 'keep'
     if (isLeave) suspects.onLeaveIntent(intent.bytes, nodeStart, nodeEnd)
-    if (sender) membership.restarts.onMarkedIntent(intent.bytes.subarray(nodeStart, nodeEnd), sender)
+    if (sender) membership.restarts.onStampedIntent(intent.bytes.subarray(nodeStart, nodeEnd), sender)
     const forward = isLeave
       ? statuses.applyLeaveIntent(intent.bytes, nodeStart, nodeEnd, lamportTime, leaveAction)
       : statuses.applyJoinIntent(

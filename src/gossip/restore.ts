@@ -99,10 +99,10 @@ export class Restore {
     members.setVersions(row, reader.versions, 0)
     members.port[row] = reader.port
     members.incarnation.set(row, reader.incarnation)
-    members.marks.list(row, reader.incarnation)
+    members.stamps.list(row, reader.incarnation)
     members.setState(row, state, clock.now)
     this.#statuses.restore(row, status, statusTime)
-    outbox.peerChanged(row)
+    outbox.onPeerChanged(row)
   }
 
   /** Writes incarnation and clocks to the crash memory. Call this at the end of every turn. */
@@ -110,7 +110,7 @@ export class Restore {
     const { memory } = this.#environment
     const { self, members, lamport } = this.#context
     if (memory === undefined || self.row < 0) return
-    memory.note(
+    memory.saveNumbers(
       members.incarnation.get(self.row),
       lamport.members.time,
       lamport.events.time,

@@ -18,8 +18,8 @@ export class Ending {
   readonly #sender: Sender
   readonly #receiver: Receiver
   /** The conditions that `#settle()` waits for. */
-  readonly #checks = new Set<() => void>()
-  #willCheck = false
+  readonly #conditions = new Set<() => void>()
+  #willEvaluate = false
   #isClosed = false
 
   constructor(context: LinkContext, sender: Sender, receiver: Receiver) {
@@ -125,11 +125,11 @@ export class Ending {
 
   /** Checks the pending conditions at most once per turn, since each check visits every peer. */
   onProgress(): void {
-    if (this.#checks.size === 0 || this.#willCheck) return
-    this.#willCheck = true
+    if (this.#conditions.size === 0 || this.#willEvaluate) return
+    this.#willEvaluate = true
     this.#context.environment.defer(() => {
-      this.#willCheck = false
-      for (const check of this.#checks) check()
+      this.#willEvaluate = false
+      for (const evaluate of this.#conditions) evaluate()
     })
   }
 
@@ -143,16 +143,16 @@ export class Ending {
    */
   async #settle(isMet: () => boolean): Promise<void> {
     let hasMet = false
-    let check = (): void => undefined
+    let evaluate = (): void => undefined
     const met = new Promise<void>((resolve) => {
-      check = () => {
+      evaluate = () => {
         hasMet ||= isMet()
         if (hasMet) resolve()
       }
     })
-    this.#checks.add(check)
+    this.#conditions.add(evaluate)
     await Promise.race([met, this.#until(() => hasMet || isMet(), FLUSH_TIMEOUT_MS)])
-    this.#checks.delete(check)
+    this.#conditions.delete(evaluate)
     this.#sender.hasPublished = false
   }
 

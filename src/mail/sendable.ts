@@ -20,7 +20,7 @@ export function encodeSendable(call: string, value: unknown): string | Uint8Arra
   if (typeof value === 'string' || value instanceof Uint8Array || types.isUint8Array(value)) return value
   try {
     // A replacer makes JSON.stringify() several times slower than this walk does.
-    const text: string | undefined = isPlainData(value, 0) ? JSON.stringify(value) : checkedJson(value)
+    const text: string | undefined = isPlainData(value, 0) ? JSON.stringify(value) : validatedJson(value)
     if (text === undefined) throw new TypeError('it has no value')
     return text
   } catch (cause) {
@@ -52,7 +52,7 @@ function isRecord(value: object): value is Record<string, unknown> {
   return prototype === Object.prototype || prototype === null || Object.getPrototypeOf(prototype) === null
 }
 
-function checkedJson(root: unknown): string | undefined {
+function validatedJson(root: unknown): string | undefined {
   /** The objects around the current value, before and after their `toJSON()`. */
   const ancestors: { step: string; original: unknown; value: unknown }[] = []
   return JSON.stringify(root, function (this: Record<string, unknown>, key: string, value: unknown) {

@@ -16,7 +16,7 @@ import {
 import type { HandlerTrace, PublishTrace, RequestTrace } from '../cluster/trace-types.ts'
 import { InvalidArgument } from '../errors/errors.ts'
 import { MAX_HEADERS_BYTES } from '../mail/sendable.ts'
-import { assertKnownOptions } from '../options/checks.ts'
+import { assertKnownOptions } from '../options/validation.ts'
 import { PRESENCE_TOPIC_PREFIX } from '../presence/protocol.ts'
 import { messageOf } from '../util/error-text.ts'
 import { VERSION } from '../util/version.ts'

@@ -1,8 +1,8 @@
 /** Options that hold addresses: of this node, of name servers, and of the members to join. */
 import { InvalidArgument, InvalidOption } from '../errors/errors.ts'
 import { formatAddress, parseAddress, parseIp } from '../wire/address.ts'
-import { flag, integerOption, texts } from './checks.ts'
 import type { DiscoveryOption } from './discovery.ts'
+import { flag, integerOption, texts } from './validation.ts'
 
 /** The valid values of `bind` and `advertise`, for their errors. */
 const OWN_ADDRESS = {
@@ -30,7 +30,7 @@ export function ownAddress(
  * Checks name servers, and writes them as `ip:port`. Only IP addresses are valid, since a name
  * can stand for several.
  */
-export function checkDnsServers(servers: unknown): string[] {
+export function validateDnsServers(servers: unknown): string[] {
   if (!Array.isArray(servers)) {
     const bound = 'a list of name server addresses, such as 10.0.0.53 or [fd00::53]:8600'
     throw new InvalidOption('dnsServers', servers, bound)
@@ -156,7 +156,7 @@ const MAX_SEEDS = 1_024
 const REJOIN_OPTIONS = ['seeds', 'minInterval', 'maxInterval', 'keepSeeds']
 
 /** Checks `seeds` and `rejoin`, which depend on each other. */
-export function checkRejoin({
+export function validateRejoin({
   seeds,
   discover,
   rejoin = true,
@@ -164,7 +164,7 @@ export function checkRejoin({
 }: SeedOptions & DiscoveryOption): RejoinSettings {
   // Members that are discovered count as seeds.
   const isListed = seeds !== undefined || discover !== undefined
-  const listed = isListed ? checkSeeds('seeds', seeds ?? []) : undefined
+  const listed = isListed ? validateSeeds('seeds', seeds ?? []) : undefined
   const base: RejoinSettings = {
     isOn: rejoin !== false,
     keepsSeeds: rejoin !== false,
@@ -197,7 +197,7 @@ export function checkRejoin({
     const bound = `at most rejoin.maxInterval, which is ${maxInterval}`
     throw new InvalidOption('rejoin.minInterval', minInterval, bound)
   }
-  const seedsToTry = listed ?? checkSeeds('rejoin.seeds', rejoin.seeds ?? [])
+  const seedsToTry = listed ?? validateSeeds('rejoin.seeds', rejoin.seeds ?? [])
   return { ...base, keepsSeeds: keepSeeds, seeds: seedsToTry, minInterval, maxInterval }
 }
 
@@ -207,7 +207,7 @@ export function seedFunctionsOf({ seeds = [], rejoin }: SeedOptions): SeedFuncti
   return [...seeds, ...others].filter((seed) => typeof seed === 'function')
 }
 
-export function checkConfirmedBy(wanted: unknown): MemberDescription {
+export function validateConfirmedBy(wanted: unknown): MemberDescription {
   const bound = 'an object with name, or tags, or both'
   if (typeof wanted !== 'object' || wanted === null) throw new InvalidOption('confirmedBy', wanted, bound)
   const description: MemberDescription = {}
@@ -237,7 +237,7 @@ export function seedsOfJoin(seeds: unknown): Seed[] {
  * Checks seeds given as an option. Empty ones are dropped: a list from an environment variable has
  * one empty text where the variable is empty.
  */
-function checkSeeds(option: 'seeds' | 'rejoin.seeds', seeds: unknown): string[] {
+function validateSeeds(option: 'seeds' | 'rejoin.seeds', seeds: unknown): string[] {
   const bound = `a list of at most ${MAX_SEEDS} addresses of the form [name/]host[:port], or functions that return them`
   if (!Array.isArray(seeds) || seeds.length > MAX_SEEDS) throw new InvalidOption(option, seeds, bound)
   return seeds.flatMap((seed: unknown) => {

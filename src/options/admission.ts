@@ -4,7 +4,7 @@ import { InvalidOption } from '../errors/errors.ts'
 import type { Completed } from '../util/optional.ts'
 import { parseIp } from '../wire/address.ts'
 import { isNetwork, Networks } from '../wire/networks.ts'
-import { flag, list } from './checks.ts'
+import { flag, list } from './validation.ts'
 
 export interface AdmissionOptions {
   /**
@@ -48,7 +48,7 @@ export interface AdmitRules {
 
 export type AdmissionSettings = Completed<AdmissionOptions>
 
-export function checkAdmission(options: AdmissionOptions, nodeName: string): AdmissionSettings {
+export function validateAdmission(options: AdmissionOptions, nodeName: string): AdmissionSettings {
   const { cidrsAllowed = [], validateNodeNames = false, requireNodeNames = false, admit = {} } = options
   const networks = list('cidrsAllowed', cidrsAllowed)
   for (const network of networks) {
@@ -64,7 +64,7 @@ export function checkAdmission(options: AdmissionOptions, nodeName: string): Adm
     cidrsAllowed: networks,
     validateNodeNames,
     requireNodeNames: flag('requireNodeNames', requireNodeNames),
-    admit: checkRules(admit),
+    admit: validateRules(admit),
   }
 }
 
@@ -94,23 +94,23 @@ export function isValidName(bytes: Uint8Array, start: number, end: number): bool
 
 const RULES = ['tags', 'namePrefixes', 'nameSuffixes', 'protocol', 'module']
 
-function checkRules(admit: unknown): AdmitRules {
+function validateRules(admit: unknown): AdmitRules {
   if (typeof admit !== 'object' || admit === null)
     throw new InvalidOption('admit', admit, 'an object of rules')
   const rules: AdmitRules = {}
   for (const [name, value] of Object.entries(admit)) {
     if (value === undefined && RULES.includes(name)) continue
-    if (name === 'tags') rules.tags = checkRequiredTags(value)
+    if (name === 'tags') rules.tags = validateRequiredTags(value)
     else if (name === 'namePrefixes') rules.namePrefixes = list('admit.namePrefixes', value)
     else if (name === 'nameSuffixes') rules.nameSuffixes = list('admit.nameSuffixes', value)
-    else if (name === 'protocol') rules.protocol = checkProtocols(value)
-    else if (name === 'module') rules.module = checkVetoModule(value)
+    else if (name === 'protocol') rules.protocol = validateProtocols(value)
+    else if (name === 'module') rules.module = validateVetoModule(value)
     else throw new InvalidOption(`admit.${name}`, value, 'omitted: there is no such rule')
   }
   return rules
 }
 
-function checkRequiredTags(value: unknown): Record<string, string | readonly string[]> {
+function validateRequiredTags(value: unknown): Record<string, string | readonly string[]> {
   if (typeof value !== 'object' || value === null) {
     throw new InvalidOption('admit.tags', value, 'an object of strings or lists of strings')
   }
@@ -121,7 +121,7 @@ function checkRequiredTags(value: unknown): Record<string, string | readonly str
   return tags
 }
 
-function checkProtocols(value: unknown): { least?: number; most?: number } {
+function validateProtocols(value: unknown): { least?: number; most?: number } {
   const bound = 'an object with integers from 0 to 255 as least and most'
   if (typeof value !== 'object' || value === null) throw new InvalidOption('admit.protocol', value, bound)
   const range: { least?: number; most?: number } = {}
@@ -135,7 +135,7 @@ function checkProtocols(value: unknown): { least?: number; most?: number } {
   return range
 }
 
-function checkVetoModule(value: unknown): { url: string; export?: string } {
+function validateVetoModule(value: unknown): { url: string; export?: string } {
   const bound = 'an object with the URL of a module, and optionally the name of its export'
   if (typeof value !== 'object' || value === null) throw new InvalidOption('admit.module', value, bound)
   const url: unknown = Reflect.get(value, 'url')

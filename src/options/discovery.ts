@@ -24,7 +24,7 @@ export type DiscoverySettings = Completed<DiscoverOptions>
 /** A part of a name in DNS has 63 bytes, of which Serf takes six. */
 const MAX_NAME_BYTES = 57
 
-export function checkDiscover(value: unknown): DiscoverySettings | undefined {
+export function validateDiscover(value: unknown): DiscoverySettings | undefined {
   if (value === undefined) return undefined
   const bound = `the name of a cluster, of 1 to ${MAX_NAME_BYTES} bytes, or an object with name and interface`
   const wanted = typeof value === 'string' ? { name: value } : value

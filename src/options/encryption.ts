@@ -8,7 +8,7 @@ import { type FillRandom, Keyring, MAX_KEYS, SEAL_OVERHEAD } from '../wire/frami
 import { writeAlive } from '../wire/messages/claim.ts'
 import { Writer } from '../wire/msgpack/writer.ts'
 import { MAX_TAGS_BYTES } from '../wire/tags.ts'
-import { checkKey, kindOf } from './key.ts'
+import { kindOf, validateKey } from './key.ts'
 
 /** Settings of the framing: label, encryption and compression. */
 export interface FramingSettings {
@@ -73,7 +73,7 @@ export function maxTagsBytes(settings: PacketSettings): number {
  * Refuses packets that are too small for probes, or for an alive message with this many
  * bytes of tags.
  */
-export function checkPacketSize(settings: PacketSettings, tags: number): void {
+export function validatePacketSize(settings: PacketSettings, tags: number): void {
   const missing = Math.max(MIN_PAYLOAD_BYTES - maxDirectMessageBytes(settings), tags - roomForTags(settings))
   if (missing <= 0) return
   const { udpBufferSize } = settings
@@ -100,11 +100,11 @@ function roomForTags(settings: PacketSettings): number {
  * Checks keys given as an option or in a call, in base64 or as bytes. `option` is the
  * name in the error.
  */
-export function checkKeys(option: string, keys: unknown): Uint8Array[] {
+export function validateKeys(option: string, keys: unknown): Uint8Array[] {
   if (!Array.isArray(keys) || keys.length > MAX_KEYS) {
     throw new InvalidOption(option, kindOf(keys), `a list of at most ${MAX_KEYS} keys`)
   }
-  return keys.map((key, i) => checkKey(`${option}[${i}]`, key))
+  return keys.map((key, i) => validateKey(`${option}[${i}]`, key))
 }
 
 /** A key in base64. */
@@ -112,7 +112,7 @@ export function toBase64(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64')
 }
 
-export function checkLabel(label: unknown): string {
+export function validateLabel(label: unknown): string {
   const bytes = typeof label === 'string' ? new TextEncoder().encode(label).length : -1
   if (typeof label === 'string' && bytes <= MAX_LABEL_BYTES) return label
   throw new InvalidOption('label', label, `a string of at most ${MAX_LABEL_BYTES} bytes`)

@@ -2,7 +2,7 @@
 
 import { InvalidOption } from '../errors/errors.ts'
 import type { Completed } from '../util/optional.ts'
-import { flag } from './checks.ts'
+import { flag } from './validation.ts'
 
 export interface FileOptions {
   /**
@@ -31,15 +31,15 @@ export interface FileOptions {
 export type FileSettings = Completed<FileOptions>
 
 /** Checks the paths, and that no two files share one, since they would overwrite each other. */
-export function checkFiles(options: FileOptions): FileSettings {
-  const snapshotPath = checkPath('snapshotPath', options.snapshotPath, [])
-  const tagsFile = checkPath('tagsFile', options.tagsFile, [snapshotPath])
-  const keyringFile = checkPath('keyringFile', options.keyringFile, [snapshotPath, tagsFile])
+export function validateFiles(options: FileOptions): FileSettings {
+  const snapshotPath = validatePath('snapshotPath', options.snapshotPath, [])
+  const tagsFile = validatePath('tagsFile', options.tagsFile, [snapshotPath])
+  const keyringFile = validatePath('keyringFile', options.keyringFile, [snapshotPath, tagsFile])
   const rejoinAfterLeave = flag('rejoinAfterLeave', options.rejoinAfterLeave ?? false)
   return { snapshotPath, rejoinAfterLeave, tagsFile, keyringFile }
 }
 
-function checkPath(option: string, value: unknown, others: readonly string[]): string {
+function validatePath(option: string, value: unknown, others: readonly string[]): string {
   if (value === undefined) return ''
   if (typeof value !== 'string' || value === '' || value.includes('\0')) {
     throw new InvalidOption(option, value, 'the path of a file')

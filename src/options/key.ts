@@ -7,7 +7,7 @@ import { InvalidOption } from '../errors/errors.ts'
 const KEY_BYTES = [16, 24, 32]
 
 /** Checks one key, in base64 or as bytes. */
-export function checkKey(option: string, key: unknown): Uint8Array {
+export function validateKey(option: string, key: unknown): Uint8Array {
   const bytes = typeof key === 'string' ? fromBase64(key) : key instanceof Uint8Array ? key : undefined
   if (bytes !== undefined && KEY_BYTES.includes(bytes.length)) return Uint8Array.from(bytes)
   const isText = typeof key === 'string'

@@ -1,5 +1,5 @@
 /**
- * The options of a member. `checkOptions` checks them, and completes them to the settings
+ * The options of a member. `validateOptions` checks them, and completes them to the settings
  * that the actors get.
  */
 
@@ -7,33 +7,33 @@ import { InvalidArgument, InvalidOption } from '../errors/errors.ts'
 import type { Optional } from '../util/optional.ts'
 import { encodeTags, MAX_TAGS_BYTES } from '../wire/tags.ts'
 import {
-  checkConfirmedBy,
-  checkDnsServers,
-  checkRejoin,
   type MemberDescription,
   ownAddress,
   type RejoinSettings,
   type SeedOptions,
+  validateConfirmedBy,
+  validateDnsServers,
+  validateRejoin,
 } from './addresses.ts'
-import { type AdmissionOptions, type AdmissionSettings, checkAdmission } from './admission.ts'
-import { flag, integerOption, oneOf, texts } from './checks.ts'
+import { type AdmissionOptions, type AdmissionSettings, validateAdmission } from './admission.ts'
 import { BOUNDS, COUPLED_PAIRS, type Numbers, ORDERED_PAIRS, PROFILES, type Profile } from './defaults.ts'
-import { checkDiscover, type DiscoveryOption } from './discovery.ts'
-import { checkKeys, checkLabel, checkPacketSize, type FramingSettings } from './encryption.ts'
-import { checkFiles, type FileOptions, type FileSettings } from './files.ts'
-import { checkReapRules, type ReapRule } from './reap-rules.ts'
+import { type DiscoveryOption, validateDiscover } from './discovery.ts'
+import { type FramingSettings, validateKeys, validateLabel, validatePacketSize } from './encryption.ts'
+import { type FileOptions, type FileSettings, validateFiles } from './files.ts'
+import { type ReapRule, validateReapRules } from './reap-rules.ts'
 import { withStartingTag } from './reserved-tags.ts'
-import { checkShare, type ShareOption, type ShareSettings } from './share.ts'
+import { type ShareOption, type ShareSettings, validateShare } from './share.ts'
 import { optionMeantBy } from './suggestions.ts'
 import {
-  checkThreadFiles,
-  checkTransport,
   ownTransport,
   type ThreadFileSettings,
   type ThreadFiles,
   type TransportModule,
   type TransportOptions,
+  validateThreadFiles,
+  validateTransport,
 } from './threads.ts'
+import { flag, integerOption, oneOf, texts } from './validation.ts'
 
 export type { Numbers, Profile } from './defaults.ts'
 
@@ -287,28 +287,28 @@ const MAX_TCP_EXCEPTIONS = 65_536
  * InvalidOption, which names the option, its value and what is valid, or InvalidArgument if
  * `options` is not an object.
  */
-export function checkOptions(options: ClusterOptions, hostName: string, processId = 1): Settings {
+export function validateOptions(options: ClusterOptions, hostName: string, processId = 1): Settings {
   if (typeof options !== 'object' || options === null) {
     throw new InvalidArgument('create: the options must be an object')
   }
   assertKnownNames(options)
-  const { profile, bind, advertise, seeds, discover, logger, ...checked } = checkEach(options, hostName)
-  const numbers = checkNumbers(options, PROFILES[profile])
-  const { length } = encodeTags(checked.tags, numbers.protocolVersion)
+  const { profile, bind, advertise, seeds, discover, logger, ...validated } = validateEach(options, hostName)
+  const numbers = validateNumbers(options, PROFILES[profile])
+  const { length } = encodeTags(validated.tags, numbers.protocolVersion)
   if (length > MAX_TAGS_BYTES) {
     throw new InvalidOption(
       'tags',
-      checked.tags,
+      validated.tags,
       `at most ${MAX_TAGS_BYTES} bytes when encoded, not ${length}`,
     )
   }
-  checkPacketSize({ ...checked, udpBufferSize: numbers.udpBufferSize }, length)
+  validatePacketSize({ ...validated, udpBufferSize: numbers.udpBufferSize }, length)
   return {
     ...numbers,
-    ...checked,
+    ...validated,
     processId,
     // Applications can attach to the member of an agent.
-    ...(WITHOUT_LINKS in options && checked.share === undefined && { withoutLinks: true }),
+    ...(WITHOUT_LINKS in options && validated.share === undefined && { withoutLinks: true }),
     bindIp: bind.ip,
     bindPort: bind.port ?? DEFAULT_PORT,
     advertiseIp: advertise.ip,
@@ -316,7 +316,7 @@ export function checkOptions(options: ClusterOptions, hostName: string, processI
   }
 }
 
-function checkMemoryLimit(bytes: unknown): number | undefined {
+function validateMemoryLimit(bytes: unknown): number | undefined {
   if (bytes === undefined) return undefined
   if (typeof bytes === 'number' && Number.isSafeInteger(bytes) && bytes >= MIN_MESSAGING_BYTES) return bytes
   throw new InvalidOption(
@@ -326,7 +326,7 @@ function checkMemoryLimit(bytes: unknown): number | undefined {
   )
 }
 
-function checkDirectPort(port: unknown): number | false {
+function validateDirectPort(port: unknown): number | false {
   if (port === false || (typeof port === 'number' && (port & 0xffff) === port)) return port
   throw new InvalidOption('directPort', port, 'a port from 0 to 65535, or false')
 }
@@ -335,9 +335,9 @@ function checkDirectPort(port: unknown): number | false {
  * The table of all options that are not numbers: checks each one and completes it. An option that
  * is missing here does not compile.
  */
-function checkEach(options: ClusterOptions, hostName: string) {
+function validateEach(options: ClusterOptions, hostName: string) {
   const { tcpFallbackPings = true, tcpFallbackExcept = [] } = options
-  const nodeName = checkName(options.nodeName ?? hostName)
+  const nodeName = validateName(options.nodeName ?? hostName)
   const fixedTags = texts('fixedTags', options.fixedTags ?? {})
   const ready = flag('ready', options.ready ?? true)
   const tags = withFixedTags(firstTags(options), fixedTags)
@@ -345,58 +345,58 @@ function checkEach(options: ClusterOptions, hostName: string) {
     nodeName,
     bind: ownAddress('bind', options.bind ?? ownTransport(options)?.address ?? '0.0.0.0'),
     advertise: options.advertise === undefined ? { ip: '' } : ownAddress('advertise', options.advertise),
-    directPort: checkDirectPort(options.directPort ?? 0),
-    messagingMemoryLimit: checkMemoryLimit(options.messagingMemoryLimit),
+    directPort: validateDirectPort(options.directPort ?? 0),
+    messagingMemoryLimit: validateMemoryLimit(options.messagingMemoryLimit),
     profile: oneOf<Profile>('profile', options.profile ?? 'lan', ['lan', 'wan', 'local']),
     fixedTags,
     tags,
     ready,
     metricLabels: texts('metricLabels', options.metricLabels ?? {}),
-    logger: checkLogger(options.logger),
+    logger: validateLogger(options.logger),
 
     seeds: undefined, // Checked with `rejoin`, and part of its settings.
-    discover: checkDiscover(options.discover),
-    rejoin: checkRejoin(options),
+    discover: validateDiscover(options.discover),
+    rejoin: validateRejoin(options),
     ignoreOldEvents: flag('ignoreOldEvents', options.ignoreOldEvents ?? false),
-    confirmedBy: checkConfirmedBy(options.confirmedBy ?? {}),
-    dnsServers: checkDnsServers(options.dnsServers ?? []),
+    confirmedBy: validateConfirmedBy(options.confirmedBy ?? {}),
+    dnsServers: validateDnsServers(options.dnsServers ?? []),
     nameConflictResolution: flag('nameConflictResolution', options.nameConflictResolution ?? true),
-    reapRules: checkReapRules(options.reapRules ?? []),
-    ...checkFiles(options),
+    reapRules: validateReapRules(options.reapRules ?? []),
+    ...validateFiles(options),
 
-    ...checkAdmission(options, nodeName),
-    encryptionKeys: checkKeys('encryptionKeys', options.encryptionKeys ?? []),
+    ...validateAdmission(options, nodeName),
+    encryptionKeys: validateKeys('encryptionKeys', options.encryptionKeys ?? []),
     verifyIncoming: flag('verifyIncoming', options.verifyIncoming ?? true),
     verifyOutgoing: flag('verifyOutgoing', options.verifyOutgoing ?? true),
-    label: checkLabel(options.label ?? ''),
+    label: validateLabel(options.label ?? ''),
     skipInboundLabelCheck: flag('skipInboundLabelCheck', options.skipInboundLabelCheck ?? false),
     compression: flag('compression', options.compression ?? true),
 
-    share: checkShare(options, { ...tags }),
+    share: validateShare(options, { ...tags }),
     threads: oneOf<Threads>(
       'threads',
       options.threads ?? (options.share === undefined ? 'per-actor' : 'one'),
       ['per-actor', 'one', 'none'],
     ),
-    workers: checkThreadFiles(options.workers ?? {}),
-    transport: checkTransport(options),
-    hostStall: checkHostStall(options),
+    workers: validateThreadFiles(options.workers ?? {}),
+    transport: validateTransport(options),
+    hostStall: validateHostStall(options),
 
     coordinates: flag('coordinates', options.coordinates ?? true),
     tcpFallbackPings: flag('tcpFallbackPings', tcpFallbackPings),
-    tcpFallbackExcept: checkTcpExceptions(tcpFallbackExcept),
+    tcpFallbackExcept: validateTcpExceptions(tcpFallbackExcept),
     buddy: flag('buddy', options.buddy ?? true),
-    nackAt: checkNackAt(options.nackAt ?? 1),
+    nackAt: validateNackAt(options.nackAt ?? 1),
   } satisfies { [Name in Exclude<keyof ClusterOptions, keyof Numbers>]-?: unknown }
 }
 
 function firstTags({ tags, ready }: ClusterOptions): Record<string, string> {
-  const given = checkTags(tags ?? {})
+  const given = validateTags(tags ?? {})
   return ready === false ? withStartingTag(given) : given
 }
 
 function assertKnownNames(options: ClusterOptions): void {
-  const known = [...Object.keys(checkEach({}, 'any')), ...Object.keys(BOUNDS)]
+  const known = [...Object.keys(validateEach({}, 'any')), ...Object.keys(BOUNDS)]
   for (const [name, value] of Object.entries(options)) {
     if (known.includes(name)) continue
     const meant = optionMeantBy(name, known)
@@ -408,7 +408,7 @@ function assertKnownNames(options: ClusterOptions): void {
 }
 
 /** The numbers of the options; the profile has the others. */
-function checkNumbers(options: ClusterOptions, profile: Numbers): Numbers {
+function validateNumbers(options: ClusterOptions, profile: Numbers): Numbers {
   const numbers = { ...profile }
   for (const name of Object.keys(BOUNDS).filter(isNumberName)) {
     if (options[name] !== undefined) numbers[name] = integerOption(name, options[name], BOUNDS[name])
@@ -430,14 +430,14 @@ function isNumberName(name: string): name is keyof Numbers {
   return Object.hasOwn(BOUNDS, name)
 }
 
-function checkName(name: unknown): string {
+function validateName(name: unknown): string {
   const bytes = typeof name === 'string' ? new TextEncoder().encode(name).length : 0
   if (typeof name === 'string' && bytes >= 1 && bytes <= MAX_NAME_BYTES) return name
   throw new InvalidOption('nodeName', name, `a string of 1 to ${MAX_NAME_BYTES} bytes`)
 }
 
 /** Checks tags given as an option or in a call. */
-export function checkTags(tags: unknown): Record<string, string> {
+export function validateTags(tags: unknown): Record<string, string> {
   return texts('tags', tags)
 }
 
@@ -457,20 +457,20 @@ export function withFixedTags(
 const LOGGER_METHODS = ['debug', 'info', 'warn', 'error'] as const
 
 /** Without this check, a logger without its functions would fail at the first warning only. */
-function checkLogger(logger: unknown): void {
+function validateLogger(logger: unknown): void {
   if (logger === undefined) return
   const isObject = typeof logger === 'object' && logger !== null
   if (isObject && LOGGER_METHODS.every((call) => typeof Reflect.get(logger, call) === 'function')) return
   throw new InvalidOption('logger', logger, `an object with the functions ${LOGGER_METHODS.join(', ')}`)
 }
 
-function checkTcpExceptions(names: unknown): string[] {
+function validateTcpExceptions(names: unknown): string[] {
   const isList = Array.isArray(names) && names.every((name) => typeof name === 'string')
   if (isList && names.length <= MAX_TCP_EXCEPTIONS) return [...names]
   throw new InvalidOption('tcpFallbackExcept', names, `a list of at most ${MAX_TCP_EXCEPTIONS} names`)
 }
 
-function checkNackAt(part: unknown): number {
+function validateNackAt(part: unknown): number {
   if (typeof part === 'number' && part > 0 && part <= 1) return part
   throw new InvalidOption('nackAt', part, 'a number above 0 and at most 1')
 }
@@ -478,7 +478,7 @@ function checkNackAt(part: unknown): number {
 const MIN_STALL_MS = 100
 const MAX_STALL_MS = 3_600_000
 
-function checkHostStall({ hostStall = {}, threads }: ClusterOptions): Settings['hostStall'] {
+function validateHostStall({ hostStall = {}, threads }: ClusterOptions): Settings['hostStall'] {
   if (typeof hostStall !== 'object' || hostStall === null) {
     throw new InvalidOption('hostStall', hostStall, 'an object with after and action')
   }

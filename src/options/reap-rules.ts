@@ -25,13 +25,13 @@ export function ruledTimeout(rules: readonly ReapRule[], meta: Uint8Array): numb
     ?.after
 }
 
-export function checkReapRules(rules: unknown): ReapRule[] {
+export function validateReapRules(rules: unknown): ReapRule[] {
   const bound = `a list of at most ${MAX_RULES} rules`
   if (!Array.isArray(rules) || rules.length > MAX_RULES) throw new InvalidOption('reapRules', rules, bound)
-  return rules.map(checkReapRule)
+  return rules.map(validateReapRule)
 }
 
-function checkReapRule(rule: unknown, index: number): ReapRule {
+function validateReapRule(rule: unknown, index: number): ReapRule {
   const option = `reapRules[${index}]`
   const bound = `{ tags: an object of strings, after: an integer number of milliseconds from 0 to ${MAX_REAP_AFTER_MS} }`
   if (typeof rule !== 'object' || rule === null || !('tags' in rule) || !('after' in rule))
@@ -40,10 +40,10 @@ function checkReapRule(rule: unknown, index: number): ReapRule {
   const isDuration =
     typeof after === 'number' && Number.isInteger(after) && after >= 0 && after <= MAX_REAP_AFTER_MS
   if (!isDuration || typeof tags !== 'object' || tags === null) throw new InvalidOption(option, rule, bound)
-  const checked: Record<string, string> = Object.create(null)
+  const validated: Record<string, string> = Object.create(null)
   for (const [tag, value] of Object.entries(tags)) {
     if (typeof value !== 'string') throw new InvalidOption(`${option}.tags.${tag}`, value, 'a string')
-    checked[tag] = value
+    validated[tag] = value
   }
-  return { tags: checked, after }
+  return { tags: validated, after }
 }

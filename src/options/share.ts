@@ -39,7 +39,7 @@ interface OtherOptions {
   hostStall?: { action?: string | undefined } | undefined
 }
 
-export function checkShare(
+export function validateShare(
   { share, threads, hostStall, ...others }: ShareOption & OtherOptions,
   tags: Record<string, string>,
 ): ShareSettings | undefined {

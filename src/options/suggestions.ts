@@ -1,5 +1,5 @@
 /** The option that was meant by a name that does not exist. */
-import { distance } from './checks.ts'
+import { distance } from './validation.ts'
 
 /** Names that other programs and libraries use, in lower case and without separators. */
 const ALIASES: Readonly<Record<string, string>> = {

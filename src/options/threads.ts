@@ -17,7 +17,7 @@ const THREAD_NAMES: readonly ThreadName[] = ['detector', 'gossip', 'dispatch', '
 const LOCATION_PATTERN = /^(file:|data:|\/|[a-z]:[\\/]|\\\\)/i
 
 /** Checks the option `workers`. */
-export function checkThreadFiles(workers: unknown): ThreadFileSettings {
+export function validateThreadFiles(workers: unknown): ThreadFileSettings {
   const bound = `an object with ${THREAD_NAMES.join(', ')}`
   if (typeof workers !== 'object' || workers === null || Array.isArray(workers)) {
     throw new InvalidOption('workers', workers, bound)
@@ -26,7 +26,7 @@ export function checkThreadFiles(workers: unknown): ThreadFileSettings {
     if (THREAD_NAMES.some((known) => known === name)) continue
     throw new InvalidOption(`workers.${name}`, Reflect.get(workers, name), `omitted: workers is ${bound}`)
   }
-  const file = (name: ThreadName) => checkLocation(name, Reflect.get(workers, name))
+  const file = (name: ThreadName) => validateLocation(name, Reflect.get(workers, name))
   return {
     detector: file('detector'),
     gossip: file('gossip'),
@@ -35,7 +35,7 @@ export function checkThreadFiles(workers: unknown): ThreadFileSettings {
   }
 }
 
-function checkLocation(name: ThreadName, value: unknown): string {
+function validateLocation(name: ThreadName, value: unknown): string {
   if (value === undefined) return ''
   const location = value instanceof URL ? value.href : value
   if (typeof location === 'string' && LOCATION_PATTERN.test(location)) return location
@@ -64,14 +64,14 @@ const EXPECTED_TRANSPORT = 'a Transport with the functions packets and streams, 
  * Checks the option `transport`. Returns the module to load, or undefined for UDP and TCP and for
  * an object of the main thread.
  */
-export function checkTransport({
+export function validateTransport({
   transport,
   threads,
 }: TransportOptions & { threads?: string | undefined }): TransportModule | undefined {
   if (transport === undefined) return undefined
   if (typeof transport !== 'object' || transport === null)
     throw new InvalidOption('transport', transport, EXPECTED_TRANSPORT)
-  if ('module' in transport) return checkTransportModule(transport)
+  if ('module' in transport) return validateTransportModule(transport)
   const { packets, streams, address } = transport
   if (typeof packets !== 'function' || typeof streams !== 'function')
     throw new InvalidOption('transport', transport, EXPECTED_TRANSPORT)
@@ -83,7 +83,7 @@ export function checkTransport({
   throw new InvalidOption('transport', '(an object)', bound)
 }
 
-function checkTransportModule({ module, export: name = 'default' }: TransportModule): TransportModule {
+function validateTransportModule({ module, export: name = 'default' }: TransportModule): TransportModule {
   if (typeof module !== 'string' || !URL.canParse(module))
     throw new InvalidOption('transport.module', module, 'the URL of a module')
   if (typeof name !== 'string')

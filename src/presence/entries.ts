@@ -1,5 +1,5 @@
 /** The visible entries of all processes by key, and the changes that were not reported yet. */
-import { MAX_TIME_US, type Stamp } from './protocol.ts'
+import { type EntryTimes, MAX_TIME_US } from './protocol.ts'
 import type { PresenceEntry as Entry } from './types.ts'
 
 interface Change {
@@ -51,20 +51,20 @@ export class Entries {
   }
 
   /** For a new entry of this process, which sorts after all entries so far, whatever the clocks say. */
-  nextStamp(): Stamp {
+  nextTimes(): EntryTimes {
     const sinceUs = Math.min(MAX_TIME_US, Math.max(Date.now() * 1_000, this.#ownSinceUs + 1))
     this.#ownSinceUs = sinceUs
     return { sinceUs, orderUs: Math.min(MAX_TIME_US, Math.max(sinceUs, this.#newestUs + 1)) }
   }
 
-  hasStamp(entry: Entry, { sinceUs, orderUs }: Stamp): boolean {
+  hasTimes(entry: Entry, { sinceUs, orderUs }: EntryTimes): boolean {
     return entry.since === sinceUs / 1_000 && this.#orderOf(entry) === orderUs / 1_000
   }
 
-  add(owner: Pick<Entry, 'name' | 'process'>, key: string, value: unknown, stamp: Stamp): Entry {
+  add(owner: Pick<Entry, 'name' | 'process'>, key: string, value: unknown, times: EntryTimes): Entry {
     const found = this.#byKey.get(key)
     const { name, process } = owner
-    const { sinceUs, orderUs } = stamp
+    const { sinceUs, orderUs } = times
     const entry = Object.freeze({ key: found?.key ?? key, value, name, process, since: sinceUs / 1_000 })
     if (orderUs !== sinceUs) this.#orders.set(entry, orderUs / 1_000)
     if (found instanceof Group) found.add(entry)

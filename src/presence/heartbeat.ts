@@ -10,7 +10,7 @@ import type { ReaderSession } from './session.ts'
 const legacy = new WeakSet<Replica>()
 
 /** Confirms or polls the current replicas of one process. `Peers` polls the others. Never rejects. */
-export async function checkProcess(cluster: Cluster, replicas: readonly Replica[]): Promise<void> {
+export async function refreshReplicas(cluster: Cluster, replicas: readonly Replica[]): Promise<void> {
   const current = replicas.filter(({ isCurrent }) => isCurrent)
   const hasHeartbeat = current.length > 1 && !replicas.some((replica) => legacy.has(replica))
   const unsettled = hasHeartbeat ? await sendHeartbeat(cluster, replicas) : undefined

@@ -2,7 +2,7 @@
 import type { Cluster } from '../cluster/cluster.ts'
 import { assertCluster, INTERNALS } from '../cluster/internals.ts'
 import { ClusterClosed, InvalidArgument } from '../errors/errors.ts'
-import { assertKnownOptions, throwIfAborted } from '../options/checks.ts'
+import { assertKnownOptions, throwIfAborted } from '../options/validation.ts'
 import type { StandardSchema } from '../typed/standard-schema.ts'
 import { onAbort } from '../util/abort-signals.ts'
 import { OpenPresence } from './presence.ts'

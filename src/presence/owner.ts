@@ -45,7 +45,7 @@ export class Owner implements OwnSlots {
     if (this.size >= MAX_ENTRIES) throw new PresenceFull('add', MAX_ENTRIES, 'entries')
     const encoded = this.#encode('add', key, value, 0)
     const slot = this.#free.pop() ?? this.texts.length
-    const { sinceUs, orderUs } = this.#context.entries.nextStamp()
+    const { sinceUs, orderUs } = this.#context.entries.nextTimes()
     this.sincesUs[slot] = sinceUs
     this.ordersUs[slot] = orderUs
     this.#write(slot, encoded)
@@ -114,9 +114,9 @@ export class Owner implements OwnSlots {
 
   #write(slot: number, encoded: Encoded | undefined): void {
     const { entries } = this.#context
-    const stamp = { sinceUs: this.sincesUs[slot], orderUs: this.ordersUs[slot] }
+    const times = { sinceUs: this.sincesUs[slot], orderUs: this.ordersUs[slot] }
     entries.remove(this.#rows[slot])
-    this.#rows[slot] = encoded && entries.add(this.#self, encoded.key, encoded.value, stamp)
+    this.#rows[slot] = encoded && entries.add(this.#self, encoded.key, encoded.value, times)
     this.texts[slot] = encoded?.text
     this.#bytes += (encoded?.bytes ?? 0) - (this.sizes[slot] ?? 0)
     this.sizes[slot] = encoded?.bytes ?? 0

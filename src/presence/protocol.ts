@@ -57,14 +57,14 @@ export interface Poll {
 }
 
 /** When an entry was added. */
-export interface Stamp {
+export interface EntryTimes {
   /** By its owner's clock. */
   readonly sinceUs: number
   /** The same, or just after the newest entry that the owner had seen. */
   readonly orderUs: number
 }
 
-export interface Content extends Stamp {
+export interface Content extends EntryTimes {
   readonly key: string
   readonly value: unknown
   readonly bytes: number

@@ -4,7 +4,7 @@ import type { MessagesLost, SubscribersChanged } from '../cluster/event-types.ts
 import { InvalidArgument } from '../errors/errors.ts'
 import type { Message } from '../links/types.ts'
 import { idOf } from './context.ts'
-import { answerHeartbeat, checkProcess } from './heartbeat.ts'
+import { answerHeartbeat, refreshReplicas } from './heartbeat.ts'
 import type { Owner } from './owner.ts'
 import type { Peers } from './peers.ts'
 import { HEARTBEAT_TOPIC, TICK_MS } from './protocol.ts'
@@ -105,6 +105,6 @@ class Registry {
       // Changes are reported only for a limited number of topics.
       peers.refresh()
     }
-    for (const replicas of byProcess.values()) void checkProcess(this.#cluster, replicas)
+    for (const replicas of byProcess.values()) void refreshReplicas(this.#cluster, replicas)
   }
 }

@@ -197,7 +197,7 @@ export class Replica {
     const { key, bytes } = content
     const result = accept(schema, content.value)
     const old = this.#rows[slot]
-    const isSameEntry = old?.key === key && entries.hasStamp(old, content)
+    const isSameEntry = old?.key === key && entries.hasTimes(old, content)
     if (isSameEntry && result.issues === undefined && isDeepStrictEqual(old.value, result.value)) return
     this.#clear(slot)
     if (result.issues !== undefined) {

@@ -1,7 +1,7 @@
 /** Values as JSON, and as readers get them. */
 import { InvalidArgument } from '../errors/errors.ts'
 import { encodeSendable } from '../mail/sendable.ts'
-import { asIssue, check, type SchemaResult, type StandardSchema } from '../typed/standard-schema.ts'
+import { asIssue, type SchemaResult, type StandardSchema, validate } from '../typed/standard-schema.ts'
 import { MAX_VALUE_DEPTH } from './protocol.ts'
 
 /** Throws InvalidArgument for a value that JSON would lose. */
@@ -15,7 +15,7 @@ export function jsonOf(call: string, value: unknown): string {
 /** Validates and freezes a parsed value. Never throws. */
 export function accept(schema: StandardSchema | undefined, value: unknown): SchemaResult<unknown> {
   try {
-    const result = check(schema, value)
+    const result = validate(schema, value)
     if (result instanceof Promise) return asIssue('the schema must not be asynchronous')
     if (result.issues === undefined) freeze(result.value, 0)
     return result

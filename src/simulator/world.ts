@@ -8,9 +8,9 @@ import type { RowFilter } from '../gossip/environment.ts'
 import type { MemberTable } from '../gossip/table/member-table.ts'
 import type { Actor } from '../mail/actor.ts'
 import type { ResolvedAddress, ToGossip } from '../mail/mail.ts'
-import { type ClusterOptions, checkOptions } from '../options/options.ts'
+import { type ClusterOptions, validateOptions } from '../options/options.ts'
 import { SeededRandom } from '../util/random.ts'
-import { InvariantChecks } from './checks/checks.ts'
+import { Invariants } from './invariants/invariants.ts'
 import { CALM, Network, type Weather } from './network.ts'
 import type { Handling } from './node/actor-runner.ts'
 import type { ApplicationKind, Transition } from './node/application.ts'
@@ -45,7 +45,7 @@ export interface WorldOptions {
    */
   keep?(transition: Transition, observer: SimulatedNode): boolean
   /** Whether member tables are checked after each turn, unless `handling` is `share`. Default true. */
-  checksTables?: boolean
+  verifiesTables?: boolean
   /** Wraps the gossip actor of a node, to plant a bug. */
   tamper?(actor: Actor<ToGossip>, node: SimulatedNode): Actor<ToGossip>
 }
@@ -54,10 +54,10 @@ export interface WorldOptions {
 const JOINS_PER_NODE = 100
 
 /**
- * Steps for each node between two checks of a condition. A check visits all nodes, so it
+ * Steps for each node between two evaluations of a condition. An evaluation visits all nodes, so it
  * takes longer than a step.
  */
-const STEPS_PER_CHECK = 10
+const STEPS_PER_EVALUATION = 10
 
 export class World {
   readonly schedule = new Schedule()
@@ -69,7 +69,7 @@ export class World {
   readonly #options: WorldOptions
   readonly #records = new SharedSlab()
   readonly #nodeRandom: SeededRandom
-  readonly checks = new InvariantChecks(() => this.now)
+  readonly invariants = new Invariants(() => this.now)
   /** Random numbers for faults. Network and nodes have their own. */
   readonly faults: SeededRandom
   /** Undefined while CPU time is unlimited. */
@@ -111,7 +111,7 @@ export class World {
     const number = ++this.#added
     const name = options.nodeName ?? `n${number}`
     const ip = ipOf(number)
-    const settings = checkOptions(
+    const settings = validateOptions(
       { bind: `${ip}:7946`, ...this.#options.options, ...options, nodeName: name },
       name,
     )
@@ -125,8 +125,8 @@ export class World {
       rowsKnownTo: (table, peer) => this.#rowsKnownTo(table, peer),
       onTransition: (transition) => this.#onTransition(node, transition),
       onTurn: (turned) => {
-        if (this.#options.handling !== 'share' && this.#options.checksTables !== false)
-          this.checks.onTurn(turned)
+        if (this.#options.handling !== 'share' && this.#options.verifiesTables !== false)
+          this.invariants.onTurn(turned)
       },
       resolve: (host) => this.#resolve(host),
       tamper: (actor, tampered) => this.#options.tamper?.(actor, tampered) ?? actor,
@@ -146,14 +146,14 @@ export class World {
   boot(node: SimulatedNode, options?: ClusterOptions): void {
     if (options !== undefined) {
       const { name, ip } = node
-      node.settings = checkOptions(
+      node.settings = validateOptions(
         { bind: `${ip}:7946`, ...this.#options.options, ...options, nodeName: name },
         name,
       )
     }
     // A `Cluster` brings its own ID.
     if (node.facade === undefined) node.settings = { ...node.settings, processId: idOf(++this.#starts) }
-    if (this.#options.checksTables !== false) this.checks.onStart(node)
+    if (this.#options.verifiesTables !== false) this.invariants.onStart(node)
     node.start()
     node.shareCpu(this.cpu)
   }
@@ -231,7 +231,7 @@ export class World {
    */
   runUntil(condition: () => boolean, limit: number): number {
     const from = this.now
-    const every = STEPS_PER_CHECK * Math.max(2, this.nodes.length)
+    const every = STEPS_PER_EVALUATION * Math.max(2, this.nodes.length)
     for (let steps = 0; ; steps++) {
       if (steps % every === 0 && condition()) return this.now - from
       if (!this.schedule.step(from + limit)) return condition() ? limit : Number.POSITIVE_INFINITY
@@ -239,8 +239,8 @@ export class World {
   }
 
   /**
-   * Like `runUntil`, with a check after each period of this many milliseconds. In clusters of
-   * hundreds of nodes, a check can take longer than thousands of steps.
+   * Like `runUntil`, with an evaluation after each period of this many milliseconds. In clusters of
+   * hundreds of nodes, an evaluation can take longer than thousands of steps.
    */
   runUntilEvery(every: number, condition: () => boolean, limit: number): number {
     const from = this.now
@@ -288,7 +288,7 @@ export class World {
     const { at, observer, kind, name, detail, member } = transition
     const text = `${at} ${observer} ${kind} ${name} ${detail} ${member?.status} ${member?.incarnation}\n`
     for (let i = 0; i < text.length; i++) this.#hash = Math.imul(this.#hash ^ text.charCodeAt(i), 0x01000193)
-    if (this.#options.applications !== 'light') this.checks.onTransition(node, transition)
+    if (this.#options.applications !== 'light') this.invariants.onTransition(node, transition)
   }
 }
 

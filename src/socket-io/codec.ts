@@ -40,7 +40,7 @@ export function encode(id: string, message: WireMessage, text = ''): Buffer {
   const textAt = ID_BYTES + packed.length
   const length = textAt + Buffer.byteLength(text)
   if (length > MAX_MESSAGE_BYTES) throw new MessageTooLarge('publish', length, MAX_MESSAGE_BYTES)
-  checkMemory(packed)
+  validateMemory(packed)
   const target = length <= scratch.length ? scratch : Buffer.allocUnsafeSlow(length)
   if (length <= MAX_SCRATCH_BYTES) scratch = target
   target.write(id, 'latin1')
@@ -64,7 +64,7 @@ export function decode(payload: Uint8Array): { message: WireMessage; text: strin
   const packed = body.subarray(0, reader.at)
   const text = body.toString(undefined, reader.at)
   reader.release()
-  checkMemory(packed)
+  validateMemory(packed)
   let message: unknown = packr.unpack(packed)
   if (isRecord(message) && typeof message.corrections === 'string')
     message = correct(message, JSON.parse(counted(message.corrections, { jsonLength: 0 })))
@@ -96,7 +96,7 @@ function bufferOf({ buffer, byteOffset, byteLength }: ArrayBufferView): Buffer {
   return Buffer.from(buffer, byteOffset, byteLength)
 }
 
-function checkMemory(packed: Uint8Array): void {
+function validateMemory(packed: Uint8Array): void {
   if (packed.length * MEMORY.objectBytes <= MEMORY.maxBytes) return
   let bytes = 0
   reader.reset(packed)

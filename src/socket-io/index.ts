@@ -3,7 +3,7 @@
 import type { Cluster } from '../cluster/cluster.ts'
 import { assertCluster } from '../cluster/internals.ts'
 import { InvalidArgument } from '../errors/errors.ts'
-import { assertKnownOptions } from '../options/checks.ts'
+import { assertKnownOptions } from '../options/validation.ts'
 import { copyOf } from '../util/copy.ts'
 import { type FolkmootAdapter, type Namespace, NamespaceAdapter } from './adapter.ts'
 import { type LocalServer, TopicEndpoint } from './endpoint.ts'
@@ -35,7 +35,7 @@ const endpoints = new WeakMap<Cluster, Map<string, TopicEndpoint>>()
  * afterwards miss no broadcast. Rejects with InvalidArgument, and like `waitForJoin()`.
  */
 export async function createAdapter(cluster: Cluster, options: AdapterOptions = {}): Promise<AdapterFactory> {
-  const { topic, tags, requestsTimeout, emitOnly } = checkOptions(cluster, options)
+  const { topic, tags, requestsTimeout, emitOnly } = validateOptions(cluster, options)
   await cluster.waitForJoin()
 
   const endpoint = endpointOf(cluster, topic, tags)
@@ -85,7 +85,7 @@ function endpointOf(
   return endpoint
 }
 
-function checkOptions(cluster: Cluster, options: AdapterOptions) {
+function validateOptions(cluster: Cluster, options: AdapterOptions) {
   assertCluster('createAdapter', cluster)
   assertKnownOptions('createAdapter', options, ['topic', 'tags', 'requestsTimeout', 'emitOnly'])
   const { topic = 'socket.io', tags, requestsTimeout = 5_000, emitOnly = false } = options

@@ -19,7 +19,7 @@ type Warn = (message: string) => void
 const SYSTEM_SPECIFIC_SIGNALS = ['SIGBREAK', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2']
 const UNCATCHABLE_SIGNALS = ['SIGKILL', 'SIGSTOP']
 
-export function checkSignalOptions(options: unknown, showWarning: Warn): SignalSettings {
+export function validateSignalOptions(options: unknown, showWarning: Warn): SignalSettings {
   const warn: Warn = (message) => showWarning(`handleSignals: ${message}`)
   if (!isObject(options)) warn('the options are ignored: they must be an object')
   const given = isObject(options) ? options : {}
@@ -32,7 +32,7 @@ export function checkSignalOptions(options: unknown, showWarning: Warn): SignalS
   const drain = drainOf(given.drain, warn)
   return {
     signals: signals === undefined ? undefined : signalsOf(signals, warn),
-    drain: drain && checkDrain({ ...misplaced, ...drain }, warn),
+    drain: drain && validateDrain({ ...misplaced, ...drain }, warn),
     ended: isCallback(ended) ? ended : undefined,
   }
 }
@@ -49,7 +49,7 @@ function drainOf(drain: unknown, warn: Warn): Record<string, unknown> | undefine
   return Number.isNaN(numberOf(drain)) ? {} : { deadline: numberOf(drain) }
 }
 
-function checkDrain({ timeout, ...drain }: Record<string, unknown>, warn: Warn): DrainOptions {
+function validateDrain({ timeout, ...drain }: Record<string, unknown>, warn: Warn): DrainOptions {
   ignoredOptions('drain', drain, ['until', 'deadline']).forEach(warn)
   if (timeout !== undefined) warn('the time limit of a drain is called deadline, not timeout')
   const { until, deadline = timeout } = drain

@@ -8,7 +8,7 @@ import { type ClusterInternals, INTERNALS } from '../cluster/internals.ts'
 import type { Drained, DrainOptions } from '../cluster/lifecycle.ts'
 import { messageOf } from '../util/error-text.ts'
 import { showWarning } from './event-loop.ts'
-import { checkSignalOptions } from './signal-options.ts'
+import { validateSignalOptions } from './signal-options.ts'
 import { performance, setImmediate, sleep } from './timers.ts'
 
 export interface SignalOptions {
@@ -88,7 +88,7 @@ export function handleSignals(cluster: SignalledCluster, options: SignalOptions 
     internals === undefined ? showWarning(message) : internals.warn(message, 'unusable')
   if (typeof cluster?.leave !== 'function')
     warn('handleSignals: the first argument must be a Cluster. Await the result of Cluster.create()')
-  const settings = checkSignalOptions(options, warn)
+  const settings = validateSignalOptions(options, warn)
   const { signals = ['SIGINT', 'SIGTERM', ...(isWindows ? WINDOWS_SIGNALS : [])], ended } = settings
   const drainOptions = settings.drain
   let closing: Promise<void> | undefined

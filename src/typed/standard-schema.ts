@@ -29,15 +29,15 @@ export type SchemaInput<Schema> = Schema extends StandardSchema<infer Input, unk
 export type SchemaOutput<Schema> = Schema extends StandardSchema<unknown, infer Output> ? Output : unknown
 
 /** The result of a check. It is a promise only if the schema returns one. */
-export type Checked<Output> = SchemaResult<Output> | Promise<SchemaResult<Output>>
+export type Validated<Output> = SchemaResult<Output> | Promise<SchemaResult<Output>>
 
 /**
  * Validates a value; without a schema, every value is valid. Never throws, since an error in the
  * schema counts as an issue.
  */
-export function check<Schema>(schema: Schema, value: unknown): Checked<SchemaOutput<Schema>>
+export function validate<Schema>(schema: Schema, value: unknown): Validated<SchemaOutput<Schema>>
 // The types cannot prove that a schema returns its output type, hence the second signature.
-export function check(schema: StandardSchema | undefined, value: unknown): Checked<unknown> {
+export function validate(schema: StandardSchema | undefined, value: unknown): Validated<unknown> {
   if (schema === undefined) return { value }
   try {
     const result = schema['~standard'].validate(value)

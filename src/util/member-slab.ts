@@ -50,7 +50,7 @@ export class MemberSlab {
 
   /** Reserves space for `members` more records with `bytes` of names, addresses and metadata. */
   reserve(members: number, bytes: number): void {
-    this.#room(members * (HEADER_BYTES + this.#unit - 1) + bytes)
+    this.#reserve(members * (HEADER_BYTES + this.#unit - 1) + bytes)
   }
 
   /** Adds a record and returns its ID, which is valid until `compact` changes it. */
@@ -69,7 +69,7 @@ export class MemberSlab {
     const addressLength = addressEnd - addressStart
     const metaLength = metaEnd - metaStart
     const length = HEADER_BYTES + nameLength + addressLength + metaLength
-    this.#room(length)
+    this.#reserve(length)
     const at = this.#used
     const slab = this.#slab
     slab[at] = nameLength & 255
@@ -216,7 +216,7 @@ export class MemberSlab {
     return this.#slab
   }
 
-  #room(more: number): void {
+  #reserve(more: number): void {
     const needed = this.#used + more
     if (needed <= this.#slab.length) return
     const grown = new Uint8Array(grownLength(this.#slab.length, needed))

@@ -41,15 +41,15 @@ const agent: Agent = Object.assign(Object.create(null), {
 function connected(): RpcClient {
   const session = new RpcSession(agent, {
     peer: 'test',
-    write: (bytes) => setImmediate(() => client.data(bytes)),
+    write: (bytes) => setImmediate(() => client.onData(bytes)),
     waiting: () => 0,
     pause: () => undefined,
     resume: () => undefined,
-    close: () => setImmediate(() => client.ended()),
+    close: () => setImmediate(() => client.onEnded()),
   })
   const client: RpcClient = new RpcClient({
-    write: (bytes) => setImmediate(() => session.data(bytes)),
-    close: () => session.closed(),
+    write: (bytes) => setImmediate(() => session.onData(bytes)),
+    close: () => session.onClosed(),
   })
   return client
 }
@@ -98,8 +98,8 @@ test('rejects a call when the agent ends in the middle of its answer', async () 
   const members = client.call('members')
   const header = new RpcWriter()
   RESPONSE_HEADER.write(header, { error: '', seq: 1 })
-  client.data(header.copy())
-  client.ended()
+  client.onData(header.copy())
+  client.onEnded()
   await assert.rejects(members, RpcClosed)
 })
 
@@ -124,10 +124,10 @@ test('stops serving a client that does not read its answers', () => {
   REQUEST_HEADER.write(requests, { command: 'handshake', seq: 1 })
   HANDSHAKE.write(requests, 1)
   for (let i = 0; i < 30_000; i++) REQUEST_HEADER.write(requests, { command: 'members', seq: 2 })
-  session.data(requests.copy())
+  session.onData(requests.copy())
   assert.equal(flow, 'paused')
   assert.ok(written < MAX_UNREAD_BYTES + 100, `${written} bytes`)
   written = 0
-  session.drained()
+  session.onDrained()
   assert.ok(written > MAX_UNREAD_BYTES, 'it goes on where it was')
 })

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { SETTINGS } from '../../src/agent/config/settings.ts'
 import { BOUNDS, LAN, type Numbers, PROFILES } from '../../src/options/defaults.ts'
-import { checkOptions } from '../../src/options/options.ts'
+import { validateOptions } from '../../src/options/options.ts'
 import { METRIC_HELP } from '../../src/util/metric-names.ts'
 import { pages, root, rowsOf, textOf } from './pages.ts'
 
@@ -14,7 +14,7 @@ const shown = (value: number) => value.toLocaleString('en-US')
 test('lists each option once, with its default and bounds', () => {
   const rows = rowsOf(textOf('docs/reference/options.md')).filter(([name]) => /^`\w+`$/.test(name))
   const names = rows.map(([name]) => name.slice(1, -1))
-  const settings = Object.keys(checkOptions({}, 'h'))
+  const settings = Object.keys(validateOptions({}, 'h'))
     .filter((name) => name !== 'processId')
     .map((name) => name.replace(/^(bind|advertise)(Ip|Port)$/, '$1'))
   assert.deepEqual(

@@ -86,7 +86,7 @@ function known({ inside }: SimulatedNode): Record<string, unknown> {
   const rows = [...Array(table.rowCount).keys()].filter((row) => table.isUsed(row))
   const members = rows.map((row) => {
     // Copies leave out the process marks, to save memory.
-    const { name, address, meta, versions, mark: _, ...numbers } = structuredClone(table.fields(row))
+    const { name, address, meta, versions, stamp: _, ...numbers } = structuredClone(table.fields(row))
     assert.equal(table.find(name, 0, name.length), row)
     const serf = [table.status[row], table.statusTime(row), table.instance.get(row)]
     const host = dispatch.known.of(row)

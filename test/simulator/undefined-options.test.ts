@@ -12,7 +12,7 @@ import type { PresenceOptions } from 'folkmoot/presence'
 import { type SimulationOptions, simulate } from 'folkmoot/simulator'
 import type { AdapterOptions } from 'folkmoot/socket.io'
 import { BOUNDS } from '../../src/options/defaults.ts'
-import { checkOptions } from '../../src/options/options.ts'
+import { validateOptions } from '../../src/options/options.ts'
 
 /** The optional properties of any of the types that cannot be set to undefined. */
 type Refusing<Options> = Options extends unknown
@@ -59,18 +59,18 @@ const NONE: Record<Refusing<AllOptions>, never> = {}
 const undefinedFor = (...names: string[]) => Object.fromEntries(names.map((name) => [name, undefined]))
 
 test('uses the default of each undefined option', () => {
-  const defaults = checkOptions(NONE, 'host')
+  const defaults = validateOptions(NONE, 'host')
   const names = Object.keys(defaults).filter((name) => !/^(bind|advertise|processId)/.test(name))
   const others = ['bind', 'advertise', 'profile', 'logger', 'seeds', 'discover', ...Object.keys(BOUNDS)]
-  assert.deepEqual(checkOptions(undefinedFor(...names, ...others), 'host'), defaults)
+  assert.deepEqual(validateOptions(undefinedFor(...names, ...others), 'host'), defaults)
   const nested = {
     admit: undefinedFor('tags', 'namePrefixes', 'nameSuffixes', 'protocol', 'module'),
     confirmedBy: undefinedFor('name', 'tags'),
     hostStall: undefinedFor('after', 'action'),
     rejoin: undefinedFor('seeds', 'minInterval', 'maxInterval', 'keepSeeds'),
   }
-  assert.deepEqual(checkOptions(nested, 'host'), defaults)
-  assert.deepEqual(checkOptions({ admit: { protocol: { least: undefined } } }, 'host').admit.protocol, {})
+  assert.deepEqual(validateOptions(nested, 'host'), defaults)
+  assert.deepEqual(validateOptions({ admit: { protocol: { least: undefined } } }, 'host').admit.protocol, {})
 })
 
 test('counts only live members for a filter whose status is undefined', async (t) => {

@@ -1,7 +1,7 @@
 /** A socket without a peer, for the frames of a share. */
 import { Socket } from 'node:net'
-import { TO_ATTACHED_LIMITS } from '../../workers/share/checks/to-attached.ts'
 import { Frames } from '../../workers/share/frames.ts'
+import { TO_ATTACHED_LIMITS } from '../../workers/share/validation/to-attached.ts'
 
 export class FakeSocket extends Socket {
   readonly written: Buffer[] = []

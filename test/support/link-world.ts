@@ -12,7 +12,7 @@ import type { LinkOpener } from '../../src/mail/commands.ts'
 import type { FromRelay, ToGossip } from '../../src/mail/mail.ts'
 import type { Member, MemberStatus } from '../../src/mail/member.ts'
 import type { StreamEvents } from '../../src/mail/transport.ts'
-import { type ClusterOptions, checkOptions } from '../../src/options/options.ts'
+import { type ClusterOptions, validateOptions } from '../../src/options/options.ts'
 import { SimulatedMainThread } from '../../src/simulator/node/main-thread.ts'
 import { Schedule } from '../../src/simulator/schedule.ts'
 import { flatten } from '../../src/util/counters.ts'
@@ -145,7 +145,7 @@ export class LinkWorld {
     this.alive = this.#members.filter((one) => one.status === 'alive')
     for (const { processes } of this.hosts.values())
       for (const one of processes)
-        one.thread.run(() => one.links.membersChanged({ joined: () => [], failures }))
+        one.thread.run(() => one.links.onMembersChanged({ joined: () => [], failures }))
   }
 
   /** Connects to a member. Returns undefined if nothing listens. */
@@ -214,27 +214,30 @@ export class Host {
     const random = this.world.random.fork()
     const nobody = { send: () => undefined, backlog: () => 0 }
     this.#lastStream = 0
-    this.gossip = new Gossip(checkOptions({ nodeName: this.name, bind: '127.0.0.1', ...this.options }, ''), {
-      random,
-      fillRandom: fillFrom(random),
-      stopwatch: () => this.world.now,
-      detector: nobody,
-      dispatch: nobody,
-      dial: () => undefined,
-      write: (stream, bytes) => this.#streams.get(stream)?.write(bytes),
-      end: (stream) => this.#streams.get(stream)?.destroy(),
-      destroy: (stream) => {
-        this.#streams.get(stream)?.destroy()
-        this.#streams.delete(stream)
+    this.gossip = new Gossip(
+      validateOptions({ nodeName: this.name, bind: '127.0.0.1', ...this.options }, ''),
+      {
+        random,
+        fillRandom: fillFrom(random),
+        stopwatch: () => this.world.now,
+        detector: nobody,
+        dispatch: nobody,
+        dial: () => undefined,
+        write: (stream, bytes) => this.#streams.get(stream)?.write(bytes),
+        end: (stream) => this.#streams.get(stream)?.destroy(),
+        destroy: (stream) => {
+          this.#streams.get(stream)?.destroy()
+          this.#streams.delete(stream)
+        },
+        resolve: () => undefined,
+        reply: (id, reply) => {
+          this.#replies.get(id)?.(reply)
+          this.#replies.delete(id)
+        },
+        log: () => undefined,
+        toLinks: (mail, slot) => this.processes.find((one) => one.slot === slot)?.receive(mail),
       },
-      resolve: () => undefined,
-      reply: (id, reply) => {
-        this.#replies.get(id)?.(reply)
-        this.#replies.delete(id)
-      },
-      log: () => undefined,
-      toLinks: (mail, slot) => this.processes.find((one) => one.slot === slot)?.receive(mail),
-    })
+    )
     this.tell({ type: 'begin', self: { name: this.name, ip: '127.0.0.1', port: 1, bindPort: 1 } })
     this.share()
   }

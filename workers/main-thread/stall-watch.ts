@@ -25,7 +25,7 @@ export async function watchingStalls(
   const timer = setInterval(() => {
     const now = performance.now()
     beats += 1
-    const state = watchdog.check(now, beats)
+    const state = watchdog.sample(now, beats)
     if (state === undefined) return
     const stalledFor = Math.round(watchdog.stalledFor(now))
     if (state === 'recovered') watchdog.reset()

@@ -2,7 +2,7 @@
  * Checks whether this host still has the advertised address, and finds another one if not. Gossip
  * decides what happens next.
  *
- *     the address is present          nothing; a check looks for a better one at most every 5 s
+ *     the address is present          nothing; a scan looks for a better one at most every 5 s
  *     the address is provisional      the proper one, as soon as it appears
  *     gone, its interface has another that one, immediately: DHCP, or a laptop that has moved
  *     gone, only other interfaces do  one of those, after a delay: the interface may be restarting
@@ -13,9 +13,9 @@
  * If `bind` names an interface or a host name, the sockets are bound to its address. If that
  * address is gone, they are rebound first.
  *
- * A check lists all interfaces, which takes milliseconds on a host with many containers. So it runs
+ * A scan lists all interfaces, which takes milliseconds on a host with many containers. So it runs
  * every second only while the member waits for an address. At rest the watch looks up the route to its
- * own address, and checks when that changes, when a probe is lost, and once a minute.
+ * own address, and scans when that changes, when a probe is lost, and once a minute.
  */
 import { createSocket } from 'node:dgram'
 import { isIPv6 } from 'node:net'
@@ -37,12 +37,12 @@ import {
 } from './addresses.ts'
 import { sourceFor } from './routes.ts'
 
-const CHECK_INTERVAL_MS = 1_000
+const SCAN_INTERVAL_MS = 1_000
 /** Peers learn of a new address about a second after the watch, and should within 5 s. */
 const POLL_INTERVAL_MS = 2_500
 const MAX_REST_MS = 60_000
 const RESELECTION_INTERVAL_MS = 5_000
-/** The time that an interface may take to restart, after a check has missed its address. */
+/** The time that an interface may take to restart, after a scan has missed its address. */
 const INTERFACE_RESTART_MS = 3_000
 
 export type WatchSettings = Pick<
@@ -72,24 +72,24 @@ export class AddressWatch {
   readonly #machine: WatchedMachine
   #current = ''
   #bindIp: string
-  /** The addresses that reached the sockets at the last check. */
+  /** The addresses that reached the sockets at the last scan. */
   #boundIps: readonly string[] | undefined
   /** The address of the last peer contacted; initially empty. */
   #peer = ''
-  /** The last interface with this address, and the time of the last check that found it. */
+  /** The last interface with this address, and the time of the last scan that found it. */
   #interfaceName: string | undefined
   #seenAt = 0
   /** Whether the address is used only until the proper one is there. */
   #isProvisional = false
   #missedAt: number | undefined
-  #checkedAt = 0
+  #scannedAt = 0
   #reselectedAt = 0
-  /** The route's source at the last check, if that has found nothing to wait for. */
+  /** The route's source at the last scan, if that has found nothing to wait for. */
   #sourceAtRest: string | undefined
-  #checking: Promise<void> | undefined
+  #scanning: Promise<void> | undefined
   #timer: NodeJS.Timeout | undefined
 
-  /** If `report` rejects, the next check reports the change again. */
+  /** If `report` rejects, the next scan reports the change again. */
   constructor(
     settings: WatchSettings,
     report: (change: AddressChange) => void | Promise<void>,
@@ -148,38 +148,38 @@ export class AddressWatch {
     return ip
   }
 
-  /** Checks, unless the watch is at rest and has no sign of a change. Never rejects. */
+  /** Scans, unless the watch is at rest and has no sign of a change. Never rejects. */
   async poll(): Promise<void> {
     const now = this.#machine.now()
-    const isAtRest = this.#sourceAtRest !== undefined && Math.abs(now - this.#checkedAt) < MAX_REST_MS
-    if (!isAtRest || this.#machine.sourceFor(this.#watchedIp) !== this.#sourceAtRest) return this.check()
+    const isAtRest = this.#sourceAtRest !== undefined && Math.abs(now - this.#scannedAt) < MAX_REST_MS
+    if (!isAtRest || this.#machine.sourceFor(this.#watchedIp) !== this.#sourceAtRest) return this.scan()
     this.#seenAt = now
   }
 
   /** A probe was lost. That is the only sign of a cable that was pulled, which changes no route. */
   onLoss(): void {
-    if (Math.abs(this.#machine.now() - this.#checkedAt) >= CHECK_INTERVAL_MS) void this.check()
+    if (Math.abs(this.#machine.now() - this.#scannedAt) >= SCAN_INTERVAL_MS) void this.scan()
   }
 
-  /** Checks once, unless a check is in progress. Never rejects. */
-  check(): Promise<void> {
+  /** Scans once, unless a scan is in progress. Never rejects. */
+  scan(): Promise<void> {
     if (!this.isOn) return Promise.resolve()
-    this.#checking ??= this.#check()
+    this.#scanning ??= this.#scan()
       // The interface or host name has no address at the moment.
       .catch(() => undefined)
       .finally(() => {
-        this.#checking = undefined
+        this.#scanning = undefined
         if (this.#timer !== undefined) this.#planPoll()
       })
-    return this.#checking
+    return this.#scanning
   }
 
-  /** Stops, and resolves when no check is in progress. */
+  /** Stops, and resolves when no scan is in progress. */
   async close(): Promise<void> {
     clearTimeout(this.#timer)
     this.#timer = undefined
     this.#current = ''
-    await this.#checking
+    await this.#scanning
   }
 
   #planPoll(): void {
@@ -188,21 +188,21 @@ export class AddressWatch {
       this.#planPoll()
       void this.poll()
     }
-    const delayMs = this.#sourceAtRest === undefined ? CHECK_INTERVAL_MS : POLL_INTERVAL_MS
+    const delayMs = this.#sourceAtRest === undefined ? SCAN_INTERVAL_MS : POLL_INTERVAL_MS
     this.#timer = setTimeout(onTimer, delayMs).unref()
   }
 
-  async #check(): Promise<void> {
+  async #scan(): Promise<void> {
     const ip = this.#watchedIp
-    // The route is read first, so that a change during the check shows at the next poll.
+    // The route is read first, so that a change during the scan shows at the next poll.
     const source = this.#machine.sourceFor(ip)
     const machine = this.#machine.configuration()
     const now = this.#machine.now()
     const { bindName } = this.#settings
-    this.#checkedAt = now
+    this.#scannedAt = now
     this.#sourceAtRest = undefined
-    if (bindName === undefined) await this.#checkAdvertised(machine, now)
-    else await this.#checkBinding(bindName, machine, now)
+    if (bindName === undefined) await this.#verifyAdvertised(machine, now)
+    else await this.#verifyBinding(bindName, machine, now)
     // The address of a NAT is never listed. A local one is not while its interface is down.
     const isExpected = source === ip || bindName !== undefined || this.#interfaceName !== undefined
     const isMissing = isExpected && interfaceOf(ip, machine.interfaces) === undefined
@@ -210,7 +210,7 @@ export class AddressWatch {
     if (!isMissing && !isAwaited && ip === this.#watchedIp) this.#sourceAtRest = source
   }
 
-  async #checkAdvertised(machine: Machine, now: number): Promise<void> {
+  async #verifyAdvertised(machine: Machine, now: number): Promise<void> {
     const current = this.#current
     const bound = boundIps(this.#bindIp, machine.interfaces)
     const isOther = this.#boundIps !== undefined && this.#boundIps.join() !== bound.join()
@@ -222,7 +222,7 @@ export class AddressWatch {
       this.#interfaceName = name
       this.#seenAt = now
     }
-    // A host that has slept may have lost the address long before this check.
+    // A host that has slept may have lost the address long before this scan.
     const missedAt = Math.min(this.#missedAt ?? now, this.#seenAt + POLL_INTERVAL_MS)
     this.#missedAt = name === undefined ? missedAt : undefined
     const isGone =
@@ -252,7 +252,7 @@ export class AddressWatch {
    * Finds a new address for the sockets. They receive nothing if the address that they
    * are bound to is gone.
    */
-  async #checkBinding(bindName: string, machine: Machine, now: number): Promise<void> {
+  async #verifyBinding(bindName: string, machine: Machine, now: number): Promise<void> {
     const { advertiseIp, dnsServers, cidrsAllowed } = this.#settings
     const bound = unzoned(this.#bindIp)
     const isLocal = isLoopback(bound)

@@ -41,17 +41,19 @@ export class Dns {
    * the resolver's error.
    */
   async find(host: string): Promise<ResolvedAddress[]> {
-    const addresses = host.startsWith('_') ? await this.#services(host) : await this.#hosts(host, 0)
+    const addresses = host.startsWith('_')
+      ? await this.#resolveService(host)
+      : await this.#resolveHost(host, 0)
     return addresses.slice(0, MAX_ADDRESSES)
   }
 
   /** The addresses of all targets of an SRV name, in the order of their priority. */
-  async #services(host: string): Promise<ResolvedAddress[]> {
-    const records = await this.#serviceRecords(host)
+  async #resolveService(host: string): Promise<ResolvedAddress[]> {
+    const records = await this.#resolveSrvRecords(host)
     const best = records
       .sort((a, b) => a.priority - b.priority || b.weight - a.weight)
       .slice(0, MAX_SRV_TARGETS)
-    const found = await Promise.allSettled(best.map(({ name, port }) => this.#hosts(name, port)))
+    const found = await Promise.allSettled(best.map(({ name, port }) => this.#resolveHost(name, port)))
     const addresses = found.flatMap((outcome) => (outcome.status === 'fulfilled' ? outcome.value : []))
     const failure = found.find((outcome) => outcome.status === 'rejected')
     if (addresses.length === 0 && failure !== undefined) throw failure.reason
@@ -59,13 +61,13 @@ export class Dns {
   }
 
   /** `resolveSrv` ignores the search domains, which the system applies to all other names. */
-  async #serviceRecords(host: string): Promise<SrvRecord[]> {
+  async #resolveSrvRecords(host: string): Promise<SrvRecord[]> {
     try {
       return await this.#resolver().resolveSrv(host)
     } catch (error) {
       if (this.#servers.length > 0 || host.endsWith('.')) throw error
       // Some name servers refuse a name without a known domain instead of reporting it as missing.
-      for (const domain of await searchDomains()) {
+      for (const domain of await readSearchDomains()) {
         const records = await this.#resolver()
           .resolveSrv(`${host}.${domain}`)
           .catch(() => [])
@@ -75,18 +77,18 @@ export class Dns {
     }
   }
 
-  async #hosts(host: string, port: number): Promise<ResolvedAddress[]> {
-    const ips = await this.#ips(host, this.#families).catch((error: unknown) => {
+  async #resolveHost(host: string, port: number): Promise<ResolvedAddress[]> {
+    const ips = await this.#resolveIps(host, this.#families).catch((error: unknown) => {
       // If only the other family has addresses, they tell the caller why the name is unusable.
       const others = ALL_FAMILIES.filter((family) => !this.#families.includes(family))
       if (others.length === 0 || !isMissing(error)) throw error
-      return this.#ips(host, others).catch(() => Promise.reject(error))
+      return this.#resolveIps(host, others).catch(() => Promise.reject(error))
     })
     return ips.map((ip) => ({ ip, port }))
   }
 
   /** The addresses of these families. One that does not respond delays the other by a second. */
-  async #ips(host: string, families: readonly Family[]): Promise<string[]> {
+  async #resolveIps(host: string, families: readonly Family[]): Promise<string[]> {
     const found = new Map<Family, string[]>()
     const questions = families.map(async (family) => found.set(family, await this.#ask(host, family)))
     await Promise.any(questions).catch(() => questions[0])
@@ -108,7 +110,7 @@ export class Dns {
 }
 
 /** The last `search` or `domain` line of resolv.conf. Windows has no such file. */
-async function searchDomains(): Promise<string[]> {
+async function readSearchDomains(): Promise<string[]> {
   const text = await readFile('/etc/resolv.conf', 'utf8').catch(() => '')
   const [, domains = ''] = [...text.matchAll(/^(?:search|domain)[ \t]+([^#;\n]*)/gm)].at(-1) ?? []
   return (domains.match(/[^\s.]\S*/g) ?? []).slice(0, MAX_SEARCH_DOMAINS)

@@ -121,7 +121,7 @@ class GuardedPackets implements Packets {
         if (!isEmitted) guard.report('packet', TOO_MANY_EVENTS)
       },
       unsent: (seqNo, error) => {
-        if (Number.isInteger(seqNo)) guard.emit(() => this.#unsent(seqNo, error))
+        if (Number.isInteger(seqNo)) guard.emit(() => this.#onUnsent(seqNo, error))
         else guard.report('unsent', MALFORMED_EVENT)
       },
     })
@@ -134,7 +134,7 @@ class GuardedPackets implements Packets {
   send(packet: Uint8Array, ip: string, port: number, seqNo: number): void {
     if (this.#isClosed) return
     if (this.#guard.call('send', () => this.#packets.send(packet, ip, port, seqNo)) || seqNo === 0) return
-    this.#guard.defer(() => this.#unsent(seqNo, new Error('the transport threw')))
+    this.#guard.defer(() => this.#onUnsent(seqNo, new Error('the transport threw')))
   }
 
   close(): Promise<void> {
@@ -142,7 +142,7 @@ class GuardedPackets implements Packets {
     return this.#guard.close(() => this.#packets.close())
   }
 
-  #unsent(seqNo: number, error: Error): void {
+  #onUnsent(seqNo: number, error: Error): void {
     if (!this.#isClosed) this.#events.unsent(seqNo, error)
   }
 }

@@ -56,7 +56,7 @@ export class ActorLoop<Mail extends Cause> {
       this.#crash(error)
       return
     }
-    this.#loopMetrics?.turn(startedAt, performance.now(), mail)
+    this.#loopMetrics?.onTurn(startedAt, performance.now(), mail)
     this.#schedule()
   }
 
@@ -76,7 +76,7 @@ export class ActorLoop<Mail extends Cause> {
       this.#crash(error)
       return
     }
-    this.#loopMetrics?.turn(startedAt, performance.now())
+    this.#loopMetrics?.onTurn(startedAt, performance.now())
     this.#schedule()
   }
 
@@ -110,7 +110,7 @@ export class ActorLoop<Mail extends Cause> {
 
   #onTimer(): void {
     const now = performance.now()
-    this.#loopMetrics?.timerFired(now - this.#timerAt)
+    this.#loopMetrics?.onTimerFired(now - this.#timerAt)
     this.#timerAt = Number.POSITIVE_INFINITY
     if (now >= this.#actor.wakeAt) this.#wake()
     else this.#schedule()

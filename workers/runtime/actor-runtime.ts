@@ -88,7 +88,7 @@ export class ActorRuntime<Mail extends Cause, Command extends { type: string }> 
 /** The result of binding a socket. A system error is passed as its message and code. */
 export type Bound = { ok: true; port: number } | { ok: false; code: string; message: string }
 
-export async function bound(bind: () => Promise<number>): Promise<Bound> {
+export async function tryBind(bind: () => Promise<number>): Promise<Bound> {
   try {
     return { ok: true, port: await bind() }
   } catch (error) {

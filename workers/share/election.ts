@@ -51,7 +51,7 @@ export class Election {
   }
 
   /** This process has tried to run the member, and could not. */
-  failed(now: number): void {
+  onFailed(now: number): void {
     this.yieldUntil(now + backoffDelay(this.#failures++, FIRST_BACKOFF_MS, MAX_BACKOFF_MS))
   }
 

@@ -6,12 +6,12 @@ import type { Self } from '../../src/mail/mail.ts'
 import { clearTimeout, setTimeout } from '../../src/system/timers.ts'
 import { deferred } from '../../src/util/deferred.ts'
 import { printable } from '../../src/util/printable.ts'
-import { isFromHost, isHelloResponse, TO_ATTACHED_LIMITS } from './checks/to-attached.ts'
 import { Frames } from './frames.ts'
 import type { Hello, MemberState } from './handshake.ts'
 import { HostConnection, type HostConnectionEvents } from './host-connection.ts'
 import type { ToHost } from './mail.ts'
 import type { Claimant } from './rendezvous.ts'
+import { isFromHost, isHelloResponse, TO_ATTACHED_LIMITS } from './validation/to-attached.ts'
 
 const RESPONSE_TIMEOUT_MS = 5_000
 

@@ -46,7 +46,7 @@ export interface HostEnvironment extends AbsenceEnvironment {
   now(): number
   respond(id: number, response: HelloResponse): void
   send(id: number, mail: ToAttached): void
-  /** Closes a connection after its last message. `disconnected` follows. */
+  /** Closes a connection after its last message. `onDisconnected` follows. */
   disconnect(id: number): void
   ask(command: Command, done: Done): void
   tell(mail: ToDispatch): void
@@ -133,14 +133,14 @@ export class HostState {
     this.#review()
   }
 
-  hello(id: number, hello: Hello): void {
+  onHello(id: number, hello: Hello): void {
     if (this.#attached.has(id)) return
     if (hello.isReturning && !this.#waiting.has(id)) this.#expected -= 1
     this.#admit(id, hello)
     this.#review()
   }
 
-  disconnected(id: number): void {
+  onDisconnected(id: number): void {
     const attached = this.#attached.get(id)
     const { queries = [], readers = [] } = attached ?? {}
     const { linkId } = attached ?? this.#waiting.get(id) ?? {}
@@ -196,7 +196,7 @@ export class HostState {
   }
 
   /** A message was dropped. If it is a command with this `number`, its call is rejected. */
-  malformed(id: number, commandId?: number): void {
+  onMalformed(id: number, commandId?: number): void {
     const { send, disconnect } = this.#environment
     this.#dropped.add()
     if (!this.#attached.has(id)) return disconnect(id)
@@ -271,14 +271,14 @@ export class HostState {
   }
 
   /** The member is about to close. Dispatch sends all events that it holds for slow processes. */
-  closing(): void {
+  onClosing(): void {
     this.#isClosing = true
     this.#absent.clear()
     this.#environment.tell({ type: 'flush-deliveries' })
   }
 
   /** The member has closed its port. */
-  closed(): void {
+  onClosed(): void {
     const { send, disconnect } = this.#environment
     const replica = this.#replica()
     const successor = this.#successor

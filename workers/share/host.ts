@@ -12,7 +12,6 @@ import type { Settings } from '../../src/options/options.ts'
 import type { ShareSettings } from '../../src/options/share.ts'
 import { clearInterval, clearTimeout, performance, setInterval, setTimeout } from '../../src/system/timers.ts'
 import type { Placement } from '../runtime/placement.ts'
-import { isHello, isNumberedCommand, isToHost, TO_HOST_LIMITS } from './checks/to-host.ts'
 import { Frames } from './frames.ts'
 import { BUILD } from './handshake.ts'
 import { HOST_ID, type HostStart, HostState } from './host-state.ts'
@@ -20,6 +19,7 @@ import { removeLifeline, watchLifeline } from './lifeline.ts'
 import { LocalServer } from './local-server.ts'
 import type { ToAttached } from './mail.ts'
 import { lifelinePaths, lifelinesOf, memberPath } from './rendezvous.ts'
+import { isHello, isNumberedCommand, isToHost, TO_HOST_LIMITS } from './validation/to-host.ts'
 
 /** A process with more unread bytes is disconnected. */
 const MAX_BACKLOG_BYTES = 64 * 1024 * 1024
@@ -113,20 +113,20 @@ export class Host {
         clearTimeout(silent)
         if (isToHost(message)) this.#state?.receive(id, message)
         else if ('type' in message)
-          this.#state?.malformed(id, isNumberedCommand(message) ? message.commandId : undefined)
-        else if (isHello(message)) this.#state?.hello(id, message)
+          this.#state?.onMalformed(id, isNumberedCommand(message) ? message.commandId : undefined)
+        else if (isHello(message)) this.#state?.onHello(id, message)
         else {
-          this.#state?.malformed(id)
+          this.#state?.onMalformed(id)
           socket.destroy()
         }
       },
-      malformed: () => this.#state?.malformed(id),
+      malformed: () => this.#state?.onMalformed(id),
     })
     this.#connections.set(id, frames)
     socket.once('close', () => {
       clearTimeout(silent)
       this.#connections.delete(id)
-      this.#state?.disconnected(id)
+      this.#state?.onDisconnected(id)
     })
   }
 
@@ -161,9 +161,9 @@ export class Host {
   async #close(member: Placement): Promise<void> {
     clearInterval(this.#timer)
     this.#server.close()
-    this.#state?.closing()
+    this.#state?.onClosing()
     await member.close()
-    this.#state?.closed()
+    this.#state?.onClosed()
     const sockets = [...this.#connections.values()].map(({ socket }) => socket)
     const timer = setTimeout(() => {
       for (const socket of sockets) socket.destroy()

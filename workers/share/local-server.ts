@@ -4,7 +4,7 @@ import { createServer, type Server, type Socket } from 'node:net'
 import { ShareFailed } from '../../src/errors/share.ts'
 import { clearInterval, date, setInterval } from '../../src/system/timers.ts'
 
-const CHECK_INTERVAL_MS = 1_000
+const VERIFY_INTERVAL_MS = 1_000
 /** Cleaners of /tmp remove files by age, so the file is touched when it is this old. */
 const MAX_AGE_MS = 3_600_000
 /** The prefix of named pipes on Windows, which are not files. */
@@ -38,7 +38,7 @@ export class LocalServer {
     const server = createServer(this.#accept).unref()
     this.#server = server
     this.#path = path
-    if (isFile) this.#timer = setInterval(() => this.#check(server), CHECK_INTERVAL_MS).unref()
+    if (isFile) this.#timer = setInterval(() => this.#verifyFile(server), VERIFY_INTERVAL_MS).unref()
     return new Promise((resolve, reject) => {
       server.on('error', (error) => reject(new ShareFailed(error.message, { cause: error })))
       server.once('close', resolve)
@@ -55,10 +55,10 @@ export class LocalServer {
   }
 
   /** Asynchronous, because the member's thread must not wait for a disk. */
-  #check(server: Server): void {
+  #verifyFile(server: Server): void {
     lstat(this.#path, (error, found) => {
       if (server !== this.#server) return
-      // If this fails, the next check tries again.
+      // If this fails, the next interval tries again.
       if (error !== null) this.listen().catch(() => undefined)
       else if (date() - found.mtimeMs > MAX_AGE_MS)
         utimes(this.#path, date() / 1_000, date() / 1_000, () => undefined)

@@ -30,9 +30,9 @@ export function memberStateOf(replica: Replica, self: Self, seeds: string[]): Me
 
 export function replicaOf(state: MemberState): Replica {
   const { memory, buffer } = crashMemoryOf(new Uint8Array(0))
-  memory.note(state.incarnation, state.memberTime, state.eventTime, state.queryTime)
-  memory.tags(encodeTags(state.tags, MIN_TAGS_PROTOCOL))
-  if (state.keys !== undefined) memory.keys(state.keys.map((key) => Uint8Array.from(key)))
-  if (state.verify !== undefined) memory.verification(state.verify)
+  memory.saveNumbers(state.incarnation, state.memberTime, state.eventTime, state.queryTime)
+  memory.saveTags(encodeTags(state.tags, MIN_TAGS_PROTOCOL))
+  if (state.keys !== undefined) memory.saveKeys(state.keys.map((key) => Uint8Array.from(key)))
+  if (state.verify !== undefined) memory.saveVerification(state.verify)
   return { memory: buffer.slice(), overrides: state.overrides, processes: state.processes }
 }

@@ -84,7 +84,7 @@ export class ReceivedEvents {
   rewound(bytes: Uint8Array): Uint8Array {
     const { memory, buffer } = crashMemoryOf(bytes)
     const { incarnation, memberTime, queryTime } = memory.recall()
-    memory.note(incarnation, memberTime, this.position.next, queryTime)
+    memory.saveNumbers(incarnation, memberTime, this.position.next, queryTime)
     return buffer
   }
 

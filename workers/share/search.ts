@@ -77,7 +77,7 @@ export class Search {
   }
 
   /** Tells the host process the new tags of a waiting process. */
-  tagsChanged(): void {
+  onTagsChanged(): void {
     this.#greeting?.repeat()
   }
 
@@ -113,7 +113,7 @@ export class Search {
       if (step === 'run') return 'found'
       return rendezvous.hasClaim ? 'again' : 'later'
     } catch (error) {
-      this.#failed(error, attempt)
+      this.#onFailed(error, attempt)
       return 'later'
     }
   }
@@ -165,7 +165,7 @@ export class Search {
       connection.report('ready')
     } catch {
       this.#dismiss()
-      this.#election.failed(performance.now())
+      this.#election.onFailed(performance.now())
       connection.report('unable')
     }
   }
@@ -191,10 +191,10 @@ export class Search {
   }
 
   /** Throws unless a later attempt, or another process, may be able to run the member. */
-  #failed(error: unknown, attempt: Attempt): void {
+  #onFailed(error: unknown, attempt: Attempt): void {
     const { rendezvous, hasStarted, wait } = this.#context
     rendezvous.release()
-    this.#election.failed(performance.now())
+    this.#election.onFailed(performance.now())
     attempt.isChosen = false
     if (hasStarted()) {
       if (!(error instanceof BindFailed || error instanceof ActorExited || error instanceof ShareFailed))

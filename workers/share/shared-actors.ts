@@ -105,12 +105,12 @@ export class SharedActors implements Actors {
       hasLeft: () => this.#hasLeft,
       hello: () => this.#hello(),
       wait: (reason, self) => this.#wait(reason, self),
-      hosting: (supervisor) => this.#found(supervisor),
+      hosting: (supervisor) => this.#onFound(supervisor),
       attached: (connection) => {
         this.#received ??= new ReceivedEvents(connection.replica.memory, CLOCK, () =>
           events.eventPosition?.(),
         )
-        this.#found(connection)
+        this.#onFound(connection)
       },
       receive: (mail) => {
         if (mail.type === 'events') this.#received?.add(mail)
@@ -121,7 +121,7 @@ export class SharedActors implements Actors {
         this.#show(error === undefined ? this.#memberConnection : 'isolated')
       },
       malformed: () => this.#dropped.add(),
-      lost: (connection) => this.#lost(connection),
+      lost: (connection) => this.#onLost(connection),
     })
   }
 
@@ -221,7 +221,7 @@ export class SharedActors implements Actors {
     // The next host process must learn them too.
     this.#settings.share.tags = own
     if (this.#waiting !== undefined) {
-      this.#search.tagsChanged()
+      this.#search.onTagsChanged()
       this.#showPlaceholder()
     }
     resolve(error === undefined ? { ...reply, value: null } : { ok: false, error })
@@ -288,7 +288,7 @@ export class SharedActors implements Actors {
     this.#sendQueued()
   }
 
-  #found(actors: HostConnection | Supervisor): void {
+  #onFound(actors: HostConnection | Supervisor): void {
     this.#actors = actors
     if (this.#waiting !== undefined) {
       if (this.#connection === 'joining') this.#holdsEventsUntil = performance.now() + JOIN_TIMEOUT_MS
@@ -319,7 +319,7 @@ export class SharedActors implements Actors {
     this.#started = undefined
   }
 
-  #lost(connection: HostConnection): void {
+  #onLost(connection: HostConnection): void {
     this.#actors = undefined
     if (this.#end !== undefined) return
     if (connection.successor === undefined && !this.#hasLeft) {

@@ -14,7 +14,7 @@ import { maxTagsBytes } from '../../src/options/encryption.ts'
 import type { Settings } from '../../src/options/options.ts'
 import { ByteBuffer } from '../../src/util/byte-buffer.ts'
 import { parseIp } from '../../src/wire/address.ts'
-import { LINKS_MARK } from '../../src/wire/messages/link-opener.ts'
+import { LINKS_MIN_PROTOCOL } from '../../src/wire/messages/link-opener.ts'
 import { encodeTags } from '../../src/wire/tags.ts'
 import type { TagsSet } from './mail.ts'
 import type { Tags } from './processes.ts'
@@ -63,7 +63,7 @@ export function placeholderOf(
   const records = new ByteBuffer()
   writeMemberRecord(records, EVENT.memberJoin, {
     ...{ status: STATUS.alive, row: 0, instance: 0, incarnation: 0, statusTime: 0 },
-    versions: Uint8Array.of(1, 5, 2, LINKS_MARK, 5, protocolVersion),
+    versions: Uint8Array.of(1, 5, 2, LINKS_MIN_PROTOCOL, 5, protocolVersion),
     address: parseIp(at.ip) ?? new Uint8Array(4),
     port: at.port,
     name: new TextEncoder().encode(nodeName),

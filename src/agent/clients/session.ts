@@ -65,15 +65,15 @@ export class RpcSession implements Caller {
     return this.#version !== 0
   }
 
-  data(bytes: Uint8Array): void {
+  onData(bytes: Uint8Array): void {
     if (this.#isOver) return
     this.#reader.push(bytes)
     this.#run()
   }
 
   /** The connection accepts bytes again. */
-  drained(): void {
-    this.subscriptions.drained()
+  onDrained(): void {
+    this.subscriptions.onDrained()
     if (!this.#isHeldUp) return
     this.#isHeldUp = false
     if (this.#isBusy || this.#isOver) return
@@ -85,7 +85,7 @@ export class RpcSession implements Caller {
    * The connection has closed. Its streams and monitors stop, and its queries run until their
    * deadline.
    */
-  closed(): void {
+  onClosed(): void {
     if (this.#isOver) return
     this.#isOver = true
     this.subscriptions.close()
@@ -93,7 +93,7 @@ export class RpcSession implements Caller {
 
   /** Closes the connection. */
   close(): void {
-    this.closed()
+    this.onClosed()
     this.#link.close()
   }
 
@@ -123,11 +123,11 @@ export class RpcSession implements Caller {
         this.#expected === undefined
           ? 'failed to decode request header'
           : 'Failed to evaluate request: decode failed'
-      this.#fault(`${what}: ${error.message}`)
+      this.#onFault(`${what}: ${error.message}`)
     }
   }
 
-  #fault(reason: string): void {
+  #onFault(reason: string): void {
     this.agent.log('ERR', `agent.ipc: ${reason}`)
     this.close()
   }
@@ -144,7 +144,7 @@ export class RpcSession implements Caller {
     const command = commandNamed(name)
     if (this.#version === 0 && name !== 'handshake') {
       this.#answer(seq, 'Handshake required')
-      return this.#fault('Failed to evaluate request: Handshake required')
+      return this.#onFault('Failed to evaluate request: Handshake required')
     }
     this.agent.agentMetrics.count('agent.ipc.command')
     if (this.#needsAuth && !this.#isAuthenticated && command?.isOpen !== true) {
@@ -153,7 +153,7 @@ export class RpcSession implements Caller {
     }
     if (command === undefined) {
       this.#answer(seq, 'Unsupported command')
-      return this.#fault(`Failed to evaluate request: command '${name}' not recognized`)
+      return this.#onFault(`Failed to evaluate request: command '${name}' not recognized`)
     }
     if (command.request !== undefined) this.#expected = command
     else this.#call(command, null)
@@ -168,7 +168,7 @@ export class RpcSession implements Caller {
       this.#answer(seq, error, response && ((writer) => response.write(writer, value ?? response.read(null))))
     }
     const failed = (error: unknown) => {
-      if (error instanceof HangUp) return this.#fault(`Failed to evaluate request: ${error.message}`)
+      if (error instanceof HangUp) return this.#onFault(`Failed to evaluate request: ${error.message}`)
       answer(
         error instanceof Error ? error.message : String(error),
         error instanceof RpcError ? error.body : undefined,

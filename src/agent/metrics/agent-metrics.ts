@@ -25,7 +25,7 @@ export class AgentMetrics {
   }
 
   /** A script has run for this many milliseconds. */
-  ran(handler: HandlerSpec, ms: number): void {
+  onScriptEnded(handler: HandlerSpec, ms: number): void {
     const key = `${shownHandler(handler)}\0${handler.script}`
     const runs = this.#runs.get(key) ?? { handler, count: 0, sum: 0, min: ms, max: ms, buckets: new Map() }
     if (!this.#runs.has(key) && this.#runs.size >= MAX_SCRIPTS) return

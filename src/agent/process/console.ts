@@ -3,7 +3,7 @@
  * the start is complete.
  */
 import type { AgentConfig } from '../config/config.ts'
-import { type AgentLog, type Level, reaches, stamp, textLine } from '../log.ts'
+import { type AgentLog, type Level, reaches, textLine, timestamp } from '../log.ts'
 import { Output } from './output.ts'
 
 export class Console {
@@ -25,16 +25,16 @@ export class Console {
     this.#output.write(text.startsWith('\n') ? `\n==> ${text.slice(1)}\n` : `==> ${text}\n`)
   }
 
-  detail(text: string): void {
+  printDetail(text: string): void {
     if (this.format === 'json') return this.#record('INFO', text)
     this.#output.write(`    ${text}\n`)
   }
 
   #record(level: Level, text: string): void {
-    this.#output.write(recordOf(stamp(new Date()), level, text.trim()))
+    this.#output.write(recordOf(timestamp(new Date()), level, text.trim()))
   }
 
-  banner({ cluster, rpcAddr, discover, shown }: AgentConfig, dashboardUrl: string | undefined): void {
+  printBanner({ cluster, rpcAddr, discover, shown }: AgentConfig, dashboardUrl: string | undefined): void {
     this.print('Serf agent running!')
     const rows: [string, string][] = [
       ['                  Node name', `'${cluster.nodeName}'`],
@@ -50,7 +50,7 @@ export class Console {
     ]
     if (discover !== '') rows.push(['               mDNS cluster', discover])
     if (dashboardUrl !== undefined) rows.push(['                  Dashboard', dashboardUrl])
-    for (const [name, value] of rows) this.detail(`${name}: ${value}`)
+    for (const [name, value] of rows) this.printDetail(`${name}: ${value}`)
   }
 
   /** Prints the log from now on. Its lines are held back until the returned function is called. */

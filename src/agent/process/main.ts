@@ -28,7 +28,7 @@ import { processGauges } from './process-metrics.ts'
 import { RpcListener } from './rpc-server.ts'
 import { leaveScripts, runScript } from './run-script.ts'
 import { agentSignals } from './signals.ts'
-import { checkFiles, listenAddress, resolveAddresses } from './startup-checks.ts'
+import { listenAddress, resolveAddresses, validateFiles } from './startup-validation.ts'
 import { facilityProblem, syslog } from './syslog.ts'
 
 /** Serf's 3 s, plus the 1.2 s for which a leave waits for a peer that does not acknowledge it. */
@@ -81,7 +81,9 @@ class AgentProcess {
 
   /** The checks of `-config-test`, which start nothing. */
   async #test(config: AgentConfig): Promise<number> {
-    const isGood = await this.#passes(() => checkFiles(config, (text) => this.#console.detail(text), false))
+    const isGood = await this.#passes(() =>
+      validateFiles(config, (text) => this.#console.printDetail(text), false),
+    )
     if (isGood) this.#console.print('The configuration is valid')
     return this.#end(isGood ? 0 : 1)
   }
@@ -131,7 +133,7 @@ class AgentProcess {
    */
   async #start(config: AgentConfig, agentLog: AgentLog): Promise<Agent | undefined> {
     this.#console.print('Starting Serf agent...')
-    if (!(await this.#passes(() => checkFiles(config, (text) => agentLog.log('INFO', text), true))))
+    if (!(await this.#passes(() => validateFiles(config, (text) => agentLog.log('INFO', text), true))))
       return undefined
     const listener = new RpcListener((text) => agentLog.log('ERR', text))
     const listening = listenAddress(config.rpcAddr)
@@ -172,7 +174,7 @@ class AgentProcess {
       await cluster.shutdown()
       return undefined
     }
-    this.#console.banner(config, this.#dashboardUrl)
+    this.#console.printBanner(config, this.#dashboardUrl)
     return agent
   }
 
@@ -235,7 +237,7 @@ class AgentProcess {
     this.#console.print(`Joining cluster...(replay: ${replay})`)
     const { joined, error } = await joinCluster(agent, { existing: [...config.startJoin], replay })
     if (joined === 0) this.#console.print(error, 'ERR')
-    else this.#console.detail(`Join completed. Synced with ${joined} initial agents`)
+    else this.#console.printDetail(`Join completed. Synced with ${joined} initial agents`)
     return joined > 0
   }
 

@@ -112,11 +112,11 @@ export class RpcListener {
       if (!session.hasShakenHands) socket.destroy()
     }, HANDSHAKE_TIMEOUT_MS)
     timeout.unref()
-    socket.on('data', (bytes) => session.data(bytes))
-    socket.on('drain', () => session.drained())
+    socket.on('data', (bytes) => session.onData(bytes))
+    socket.on('drain', () => session.onDrained())
     socket.on('close', () => {
       clearTimeout(timeout)
-      session.closed()
+      session.onClosed()
       this.#sessions.delete(socket)
     })
   }
@@ -126,7 +126,7 @@ export class RpcListener {
     for (const [socket, session] of this.#sessions) {
       if (session.hasShakenHands) continue
       socket.destroy()
-      session.closed()
+      session.onClosed()
       this.#sessions.delete(socket)
       return true
     }

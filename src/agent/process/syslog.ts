@@ -82,13 +82,13 @@ class LoggerProcess {
     child.stderr?.setEncoding('utf8').on('data', (text: string) => {
       said = (said + text).slice(0, 200)
     })
-    child.on('error', (error) => this.#ended(child, error.message))
-    child.on('close', (code) => this.#ended(child, said.trim().split('\n')[0] || `exit status ${code}`))
+    child.on('error', (error) => this.#onEnded(child, error.message))
+    child.on('close', (code) => this.#onEnded(child, said.trim().split('\n')[0] || `exit status ${code}`))
     child.stdin?.on('error', () => undefined)
     for (const line of this.#waiting.splice(0)) this.write(line)
   }
 
-  #ended(child: ChildProcess, reason: string): void {
+  #onEnded(child: ChildProcess, reason: string): void {
     if (this.#child !== child) return
     this.#child = undefined
     if (this.#isEnding) return

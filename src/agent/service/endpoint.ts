@@ -16,7 +16,7 @@ import { recordOwner, removeStaleSocket, socketIdOf } from './socket-file.ts'
  */
 const MIN_RETRY_MS = 25
 const MAX_RETRY_MS = 1_000
-const FILE_CHECK_INTERVAL_MS = 1_000
+const VERIFY_FILE_INTERVAL_MS = 1_000
 
 interface Listening {
   readonly listener: RpcListener
@@ -98,7 +98,7 @@ export class AgentEndpoint {
       if (this.#listening !== undefined && this.#file === undefined) return
       // A cleaner of temporary files can remove the socket, and so can a process that found the
       // same stale socket at the same moment.
-      while (this.#hasOwnFile()) await sleep(FILE_CHECK_INTERVAL_MS, { signal })
+      while (this.#hasOwnFile()) await sleep(VERIFY_FILE_INTERVAL_MS, { signal })
       try {
         await this.listen()
         signal.throwIfAborted()

@@ -24,11 +24,11 @@ export class Holder {
       () => true,
       () => false,
     )
-    socket.on('data', (bytes) => rpc.data(bytes))
-    socket.on('error', (error) => rpc.ended(error))
+    socket.on('data', (bytes) => rpc.onData(bytes))
+    socket.on('error', (error) => rpc.onEnded(error))
     this.closed = new Promise((resolve) => {
       socket.once('close', () => {
-        rpc.ended()
+        rpc.onEnded()
         resolve(hasShakenHands)
       })
     })

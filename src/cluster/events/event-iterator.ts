@@ -14,7 +14,7 @@
 import { InvalidArgument, SubscriptionOverflow } from '../../errors/errors.ts'
 import { isMemberEventType } from '../../mail/event-records.ts'
 import type { Member } from '../../mail/member.ts'
-import { assertKnownOptions } from '../../options/checks.ts'
+import { assertKnownOptions } from '../../options/validation.ts'
 import { AsyncQueue } from '../../util/async-queue.ts'
 import { messageOf } from '../../util/error-text.ts'
 import type { ClusterEvent, ClusterEventType, MemberEvent } from '../event-types.ts'
@@ -109,7 +109,7 @@ export class EventIterator extends AsyncQueue<ClusterEvent, BufferedEvent> {
   constructor(options: EventsOptions, context: IteratorContext) {
     assertKnownOptions('events', options, ['types', 'signal', 'buffer', 'policy', 'initial'])
     const { types, capacity, signal, startsWithMembers } = eventsSettings(options, ALL_TYPES)
-    const policy = checkPolicy(options.policy)
+    const policy = validatePolicy(options.policy)
     super({ capacity, signal, onClose: context.ended })
     this.policy = policy
     this.#types = types
@@ -139,14 +139,14 @@ export class EventIterator extends AsyncQueue<ClusterEvent, BufferedEvent> {
    * Dispatch has dropped user events and queries, and folded member events, since the
    * application was too slow.
    */
-  dropped(events: number, foldedEvents: number): void {
+  onDropped(events: number, foldedEvents: number): void {
     const lost = this.wants('user-event') || this.wants('query') ? events : 0
     const folded = this.policy === 'lossless' && this.#wantsMembers ? foldedEvents : 0
     this.#lose(lost + folded)
   }
 
   /** Events of this number of members were lost in a crash of the actors. */
-  lostInCrash(members: number): void {
+  onLostInCrash(members: number): void {
     if (!this.#wantsMembers) return
     if (this.policy !== 'lossless') {
       // Later events do not follow from the queued ones. The `lagged` event replaces them.
@@ -221,7 +221,7 @@ function isMemberEvent(event: ClusterEvent): event is MemberEvent {
   return isMemberEventType(event.type)
 }
 
-function checkPolicy(policy: DeliveryPolicy = 'latest-per-member'): DeliveryPolicy {
+function validatePolicy(policy: DeliveryPolicy = 'latest-per-member'): DeliveryPolicy {
   if (typeof policy === 'string' && Object.hasOwn(POLICIES, policy)) return policy
   throw new InvalidArgument(
     `events: there is no policy ${messageOf(policy)}, only ${Object.keys(POLICIES).join(', ')}`,

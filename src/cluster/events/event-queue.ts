@@ -187,7 +187,7 @@ export class EventQueue {
       this.#restart = undefined
       this.#sink.restarted()
     }
-    if (delivery.told === 'all') this.#deliveredMembers.caughtUp(delivery.through)
+    if (delivery.told === 'all') this.#deliveredMembers.onCaughtUp(delivery.through)
     // Each confirmation wakes the thread of dispatch, which costs more than the delivery.
     if (delivery.seq % DELIVERIES_PER_CONFIRMATION === 0) this.#handled(delivery.seq)
   }

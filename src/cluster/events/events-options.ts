@@ -1,6 +1,6 @@
 /** The options that `events()` of a cluster and of a client have in common. */
 import { InvalidArgument } from '../../errors/errors.ts'
-import { assertSignal, bufferCapacity } from '../../options/checks.ts'
+import { assertSignal, bufferCapacity } from '../../options/validation.ts'
 import { messageOf } from '../../util/error-text.ts'
 
 interface CommonOptions<Type> {

@@ -16,7 +16,7 @@ import type {
   SubscribeOptions,
   Subscription,
 } from '../../links/types.ts'
-import { assertOptions } from '../../options/checks.ts'
+import { assertOptions } from '../../options/validation.ts'
 import type { HandlerThreads, MainThread } from '../environment.ts'
 import type {
   HandledEvent,
@@ -130,7 +130,7 @@ class Handler {
         this.#fail(call, 'queue-full', new HandlerQueueFull(MAX_QUEUED_EVENTS))
       else {
         this.#waiting.push(call)
-        this.#next()
+        this.#startNext()
       }
     })
   }
@@ -146,14 +146,14 @@ class Handler {
     await this.#threads.close()
   }
 
-  #next(): void {
+  #startNext(): void {
     while (this.#running.size < this.#settings.concurrency) {
       const call = this.#waiting.shift()
       if (call === undefined) return
       this.#running.add(call)
       this.#run(call).finally(() => {
         this.#running.delete(call)
-        this.#next()
+        this.#startNext()
       })
     }
   }

@@ -228,7 +228,7 @@ export class Listeners implements EventSink {
   restarted(): void {
     const lost = this.#deliveredMembers.finishRestart()
     if (lost === 0) return
-    for (const iterator of this.#iterators) iterator.lostInCrash(lost)
+    for (const iterator of this.#iterators) iterator.onLostInCrash(lost)
     this.#controlFolding()
     this.#emitLagged(lost)
   }
@@ -238,7 +238,7 @@ export class Listeners implements EventSink {
    * was too slow.
    */
   dropped(events: number, foldedEvents: number): void {
-    for (const iterator of this.#iterators) iterator.dropped(events, foldedEvents)
+    for (const iterator of this.#iterators) iterator.onDropped(events, foldedEvents)
     this.#controlFolding()
     if (events > 0) this.#emitLagged(events)
   }

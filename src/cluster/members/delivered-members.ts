@@ -66,7 +66,7 @@ export class DeliveredMembers {
   }
 
   /** All events up to this number have been delivered. */
-  caughtUp(through: number): void {
+  onCaughtUp(through: number): void {
     if (this.isCurrentAt(through)) this.#rows.clear()
     else this.#generation.rows.compact()
   }

@@ -5,7 +5,7 @@ import type { MemberFilter } from '../event-types.ts'
 export class OwnerChanges {
   readonly #members: (filter: MemberFilter) => readonly Member[]
   /**
-   * The sets that `owner()` has chosen from, and their members at the last check. Those are unknown
+   * The sets that `owner()` has chosen from, and their members at the last update. Those are unknown
    * after a change without a listener.
    */
   readonly #scopes = new Map<string, { filter: MemberFilter; known?: readonly Member[] | undefined }>([
@@ -28,8 +28,8 @@ export class OwnerChanges {
     for (const scope of this.#scopes.values()) scope.known = undefined
   }
 
-  /** Whether the candidates may differ from those of the last check. */
-  check(): boolean {
+  /** Whether the candidates may differ from those of the last update. */
+  update(): boolean {
     let hasChanged = false
     for (const scope of this.#scopes.values()) {
       const members = this.#members(scope.filter)

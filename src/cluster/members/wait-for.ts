@@ -5,7 +5,7 @@
 
 import { InvalidArgument } from '../../errors/errors.ts'
 import type { Member } from '../../mail/member.ts'
-import { assertKnownOptions, throwIfAborted } from '../../options/checks.ts'
+import { assertKnownOptions, throwIfAborted } from '../../options/validation.ts'
 import { onAbort } from '../../util/abort-signals.ts'
 import { captureContext } from '../../util/async-context.ts'
 import { copyOf } from '../../util/copy.ts'
@@ -30,7 +30,7 @@ const MAX_WAITS = 1_024
 export class MemberWaits<Of = Member> {
   readonly #members: (filter?: MemberFilter) => readonly Of[]
   #closed: Error | undefined
-  readonly #waiting = new Set<{ check: () => void; fail: (error: unknown) => void }>()
+  readonly #waiting = new Set<{ evaluate: () => void; fail: (error: unknown) => void }>()
 
   constructor(members: (filter?: MemberFilter) => readonly Of[]) {
     this.#members = members
@@ -68,7 +68,7 @@ export class MemberWaits<Of = Member> {
         end()
         reject(error)
       }
-      const check = () => {
+      const evaluate = () => {
         // The selector may be a function of the application, and throw.
         try {
           const members = select()
@@ -79,10 +79,10 @@ export class MemberWaits<Of = Member> {
           fail(error)
         }
       }
-      const wait = { check, fail }
+      const wait = { evaluate, fail }
       this.#waiting.add(wait)
       const cancelAbort = signal && onAbort(signal, () => fail(signal.reason))
-      check()
+      evaluate()
     })
   }
 
@@ -91,8 +91,8 @@ export class MemberWaits<Of = Member> {
   }
 
   /** Call this when members may have changed. */
-  check(): void {
-    for (const { check } of [...this.#waiting]) check()
+  evaluate(): void {
+    for (const { evaluate } of [...this.#waiting]) evaluate()
   }
 
   /** Rejects all promises, since the cluster is closed. */

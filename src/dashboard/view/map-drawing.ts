@@ -63,7 +63,7 @@ export function drawMap(
   context.globalAlpha = 1
   const taken = drawRingNames(context, circles, middle, radius, colors)
   const marked = visible.find(({ row }) => row.member.name === selected)
-  if (marked !== undefined) drawMark(context, marked, size, colors.text)
+  if (marked !== undefined) drawDot(context, marked, size, colors.text)
   drawNames(
     context,
     visible.filter((_, i) => drawn[i].isChosen).toReversed(),
@@ -191,7 +191,7 @@ function drawIcon(
   }
 }
 
-function drawMark(context: CanvasRenderingContext2D, { x, y }: Point, size: number, color: string): void {
+function drawDot(context: CanvasRenderingContext2D, { x, y }: Point, size: number, color: string): void {
   context.strokeStyle = color
   context.lineWidth = 2
   context.beginPath()

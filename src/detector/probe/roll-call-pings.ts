@@ -1,9 +1,10 @@
 /**
  * Sends the pings of a roll call, and reports each ack. `gossip/failure/roll-call.ts` decides whom
- * to call. Unlike a check, a call is one packet, so that a thousand members can be called repeatedly.
+ * to ping. Unlike a check, such a ping is one packet, so that a thousand members can be pinged
+ * repeatedly.
  */
 import type { TimedPart } from '../../mail/actor.ts'
-import type { Call } from '../../mail/mail.ts'
+import type { PingTarget } from '../../mail/mail.ts'
 import { formatIp, isUnicast } from '../../wire/address.ts'
 import type { DetectorContext } from '../context.ts'
 import { DeadlineQueue } from '../deadlines.ts'
@@ -17,7 +18,7 @@ export class RollCallPings implements TimedPart {
   readonly #context: DetectorContext
   readonly #mayPingOverTcp: MayPingOverTcp
   /** By sequence number. Gossip's pace and the deadlines bound all three. */
-  readonly #tcpPings = new Map<number, { ping: TcpPing; call: Call }>()
+  readonly #tcpPings = new Map<number, { ping: TcpPing; target: PingTarget }>()
   readonly #ackDeadlines: DeadlineQueue
   readonly #tcpDeadlines: DeadlineQueue
   /** A field, since it is read after each packet. It may be too early. */
@@ -37,8 +38,8 @@ export class RollCallPings implements TimedPart {
     this.#plan()
   }
 
-  send(calls: readonly Call[]): void {
-    for (const call of calls) this.#send(call)
+  send(targets: readonly PingTarget[]): void {
+    for (const target of targets) this.#send(target)
     this.#plan()
   }
 
@@ -47,20 +48,20 @@ export class RollCallPings implements TimedPart {
   }
 
   /** The pings carry no broadcasts, since most of them go nowhere. */
-  #send(call: Call): void {
+  #send(target: PingTarget): void {
     const { self, pings, packetSender, counters } = this.#context
-    const { name, port, relay } = call
-    const peer = { ...call, ip: formatIp(call.address) }
+    const { name, port, relay } = target
+    const peer = { ...target, ip: formatIp(target.address) }
     const seqNo = pings.expectAck({
-      onAck: (_, ip, from) => this.#report(call, ip === peer.ip && from === port),
+      onAck: (_, ip, from) => this.#report(target, ip === peer.ip && from === port),
     })
     this.#ackDeadlines.start(seqNo, () => pings.forget(seqNo))
     counters.add('folkmoot.roll-call.pings')
     packetSender.send(self.ping(seqNo, name), peer.ip, port, 'plain')
     if (relay !== undefined && isUnicast(peer.ip))
-      packetSender.send(self.indirectPing(seqNo, call, 'ack'), relay.ip, relay.port, 'plain')
-    if (!call.overTcp || !this.#mayPingOverTcp(peer)) return
-    this.#tcpPings.set(seqNo, { ping: new TcpPing(this.#context, seqNo, peer), call })
+      packetSender.send(self.indirectPing(seqNo, target, 'ack'), relay.ip, relay.port, 'plain')
+    if (!target.overTcp || !this.#mayPingOverTcp(peer)) return
+    this.#tcpPings.set(seqNo, { ping: new TcpPing(this.#context, seqNo, peer), target })
     this.#tcpDeadlines.start(seqNo, () => this.closeStream(seqNo))
   }
 
@@ -70,7 +71,7 @@ export class RollCallPings implements TimedPart {
     open?.ping.onData(bytes)
     if (!open?.ping.isAnswered) return
     this.closeStream(seqNo)
-    this.#report(open.call, false)
+    this.#report(open.target, false)
   }
 
   closeStream(seqNo: number): void {
@@ -79,7 +80,7 @@ export class RollCallPings implements TimedPart {
     this.#tcpDeadlines.cancel(seqNo)
   }
 
-  #report({ row, instance }: Call, isDirect: boolean): void {
-    this.#context.environment.gossip.send({ type: 'call-acked', row, instance, isDirect })
+  #report({ row, instance }: PingTarget, isDirect: boolean): void {
+    this.#context.environment.gossip.send({ type: 'member-acked', row, instance, isDirect })
   }
 }

@@ -61,7 +61,7 @@ export class Coalescing implements EventHold, TimedPart {
   }
 
   /** The application has handled the deliveries up to this number. */
-  eventsHandled(seq: number): void {
+  onEventsHandled(seq: number): void {
     this.delivery.acknowledge(seq)
     this.wake()
   }

@@ -146,7 +146,7 @@ export class Delivery {
   }
 
   /** The facade has applied the mirror updates up to this number. */
-  mirrorApplied(seq: number): void {
+  onMirrorApplied(seq: number): void {
     this.#mirrorUpdates.acknowledge(seq)
   }
 

@@ -28,7 +28,7 @@ export class MirrorBarriers {
   }
 
   /** `delivered`: the number of the last event that the deliveries have got. */
-  check(deliveries: readonly Delivery[], delivered: number): void {
+  advance(deliveries: readonly Delivery[], delivered: number): void {
     for (const [key, barrier] of this.#waiting) {
       if (barrier.through > delivered) continue
       barrier.updates ??= new Map(deliveries.map((delivery) => [delivery, delivery.syncMirror()]))

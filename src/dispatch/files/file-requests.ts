@@ -20,7 +20,7 @@ export class FileRequests {
   readonly #pending = new Map<number, OnOutcome>()
   #last = 0
 
-  /** `start` performs an operation, whose result is then passed to `finished`. */
+  /** `start` performs an operation, whose result is then passed to `onFinished`. */
   constructor(start: (operation: FileOperation) => void) {
     this.#start = start
   }
@@ -48,7 +48,7 @@ export class FileRequests {
   }
 
   /** Handles the result of an operation. */
-  finished(id: number, outcome: FileOutcome): void {
+  onFinished(id: number, outcome: FileOutcome): void {
     const onOutcome = this.#pending.get(id)
     this.#pending.delete(id)
     onOutcome?.(outcome)

@@ -69,7 +69,7 @@ export class MemberFiles implements TimedPart {
       files: this.#files,
       clock,
       counters,
-      onWritten: (line) => this.#snapshotGate.written(line),
+      onWritten: (line) => this.#snapshotGate.onWritten(line),
       onError: ({ code, message }) => {
         environment.log('warn', `cannot read or write the snapshot: ${message}`)
         facades.notice({ type: 'disk-error', file: 'snapshot', path, code, message })

@@ -46,7 +46,7 @@ export class SnapshotGate implements TimedPart {
   }
 
   /** The snapshot has written or dropped all lines up to this one. */
-  written(line: number): void {
+  onWritten(line: number): void {
     this.#written = Math.max(this.#written, line)
     this.#release(this.#countWhile(({ line: needed }) => needed <= this.#written))
   }

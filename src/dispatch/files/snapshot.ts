@@ -42,7 +42,7 @@ const CLOCK_OF: Partial<Record<number, 'event' | 'query'>> = {
   [EVENT.query]: 'query',
 }
 /** Terminates a truncated line, so that it parses as neither a time nor a member. */
-const TRUNCATED_MARK = ' (cut off)\n'
+const TRUNCATED_SUFFIX = ' (cut off)\n'
 
 /** Errors that indicate a wrong path or missing permissions, not a disk fault. */
 const CONFIGURATION_ERRORS = ['EACCES', 'EPERM', 'EISDIR', 'ENOTDIR', 'ELOOP', 'ENAMETOOLONG']
@@ -273,7 +273,7 @@ export class Snapshot implements TimedPart {
 
   /** The fallback if the file could not be replaced. */
   #appendAll(reason: FileError): void {
-    const bytes = fromLatin(`${this.#isTruncated ? TRUNCATED_MARK : ''}leave\n${this.#content.lines()}`)
+    const bytes = fromLatin(`${this.#isTruncated ? TRUNCATED_SUFFIX : ''}leave\n${this.#content.lines()}`)
     this.#write('append', bytes, 'sync', (outcome) => {
       this.#size += bytes.length
       this.#isTruncated = !outcome.ok

@@ -48,16 +48,16 @@ const MAX_UNKNOWN_RESPONDERS = 64
 /** The total for one query. Further responses are dropped and counted. */
 const MAX_RESPONSE_BYTES = 64 * 1024 * 1024
 
-/** How often the process of a member that has left is checked. */
-const CHECK_INTERVAL_MS = 500
-const MAX_CONCURRENT_CHECKS = 32
+/** How often the process of a member that has left is pinged. */
+const PING_INTERVAL_MS = 500
+const MAX_CONCURRENT_PINGS = 32
 
 /** A member that left while its response was pending. */
 interface LeftMember {
   name: Uint8Array
   ip: string
   port: number
-  checkAt: number
+  pingAt: number
 }
 
 /** A query that was handed to gossip. */
@@ -116,7 +116,7 @@ export class OutgoingQueries implements TimedPart {
 
   /** Starts a query. `onStarted` or `onRefused` is called first, possibly before this returns. */
   start(request: QueryRequest, handlers: QueryHandlers): void {
-    const error = this.#check(request)
+    const error = this.#validate(request)
     if (error !== undefined) return handlers.onRefused(error)
     this.#lastId += 1
     const id = this.#lastId
@@ -129,7 +129,7 @@ export class OutgoingQueries implements TimedPart {
     this.#context.environment.gossip.send({ type: 'start-query', queryId: id, query })
   }
 
-  #check({ tags }: QueryRequest): Error | undefined {
+  #validate({ tags }: QueryRequest): Error | undefined {
     if (this.#open.size + this.#starting.size >= MAX_OPEN_QUERIES) return new TooManyQueries(MAX_OPEN_QUERIES)
     const unusable = Object.entries(tags).find(([, pattern]) => !this.#patterns.isValid(pattern))
     return unusable && new InvalidArgument(`query: tag ${unusable[0]} has ${INVALID_PATTERN_TEXT}`)
@@ -203,7 +203,7 @@ export class OutgoingQueries implements TimedPart {
   get wakeAt(): number {
     let first = Number.POSITIVE_INFINITY
     for (const query of this.#open.values()) first = Math.min(first, query.endsAt, query.resendAt)
-    for (const { checkAt } of this.#left.values()) first = Math.min(first, checkAt)
+    for (const { pingAt } of this.#left.values()) first = Math.min(first, pingAt)
     return first
   }
 
@@ -213,23 +213,23 @@ export class OutgoingQueries implements TimedPart {
       if (now >= query.endsAt) this.#end(lamportTime, query, 'deadline')
       else if (now >= query.resendAt) this.#resend(lamportTime, query)
     }
-    this.#checkProcesses()
+    this.#pingProcesses()
   }
 
-  #checkProcesses(): void {
+  #pingProcesses(): void {
     const { clock, environment } = this.#context
-    let checks = 0
+    let pings = 0
     for (const [key, member] of this.#left) {
-      if (clock.now < member.checkAt) continue
+      if (clock.now < member.pingAt) continue
       const { name, ip, port } = member
       if (!this.#isMissing(key)) {
         this.#left.delete(key)
         continue
       }
-      member.checkAt = clock.now + CHECK_INTERVAL_MS
-      if (checks === MAX_CONCURRENT_CHECKS) continue
-      checks += 1
-      environment.gossip.send({ type: 'check-process', name, ip, port })
+      member.pingAt = clock.now + PING_INTERVAL_MS
+      if (pings === MAX_CONCURRENT_PINGS) continue
+      pings += 1
+      environment.gossip.send({ type: 'ping-process', name, ip, port })
       // Move the member to the end, for round-robin order.
       this.#left.delete(key)
       this.#left.set(key, member)
@@ -320,10 +320,10 @@ export class OutgoingQueries implements TimedPart {
   #onLeave({ name, address, port }: EventReader): void {
     const { settings, clock } = this.#context
     const key = textOf(name)
-    // This node's own process needs no check.
+    // This node's own process needs no ping.
     if (key === settings.nodeName || !this.#isMissing(key)) return
-    const checkAt = clock.now + CHECK_INTERVAL_MS
-    this.#left.set(key, { name: name.slice(), ip: formatIp(address), port, checkAt })
+    const pingAt = clock.now + PING_INTERVAL_MS
+    this.#left.set(key, { name: name.slice(), ip: formatIp(address), port, pingAt })
   }
 
   #isMissing(name: string): boolean {

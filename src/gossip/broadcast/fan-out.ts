@@ -7,12 +7,12 @@
  *     fan-out        the first member: 1 packet to each     every member: 7 packets
  *
  * A broadcast then takes one hop, and no member handles duplicates in the meantime. The packet is
- * marked, and counts as each receiver's first send, so the number of packets stays the same.
+ * flagged, and counts as each receiver's first send, so the number of packets stays the same.
  *
  * It misses no more members than gossip does. With a loss rate p, one send by every member misses a
  * given member with a probability of about e^(p - 1), and the fan-out with p, which is never
  * higher. But a missed member would wait for a tick, so receivers whose probes have seen loss
- * ignore the mark and forward the broadcast immediately.
+ * ignore the flag and forward the broadcast immediately.
  */
 
 /** The members that get their own packet, besides the sender. */

@@ -2,7 +2,7 @@
  * In a small cluster whose members can all request missing events, gossip's redundancy is waste.
  * The sender then sends each event once to every member, and the receivers do not forward it.
  *
- *     sender      [mark | 7]   [mark | 8 9 10]   ...pause...   [mark | 10]
+ *     sender      [flag | 7]   [flag | 8 9 10]   ...pause...   [flag | 10]
  *
  * The last event is repeated once, because no later event would reveal its loss.
  *
@@ -14,8 +14,8 @@ import type { TimedPart } from '../../mail/actor.ts'
 import { Fifo } from '../../util/fifo.ts'
 import { COMPOUND } from '../../wire/framing/framing.ts'
 import { makeCompound } from '../../wire/framing/packet.ts'
-import { FAN_OUT_MARK } from '../../wire/messages/fan-out-mark.ts'
-import { hasLinksMark } from '../../wire/messages/link-opener.ts'
+import { FAN_OUT_FLAG } from '../../wire/messages/fan-out-flag.ts'
+import { advertisesLinks } from '../../wire/messages/link-opener.ts'
 import { MAX_FAN_OUT } from '../broadcast/fan-out.ts'
 import type { GossipContext } from '../context.ts'
 import type { MemberTable } from '../table/member-table.ts'
@@ -35,7 +35,7 @@ const DELEGATE_MAX = 4
 /** Whether a member advertises support for links. All such members can also request missing events. */
 export function hasLinks(members: MemberTable, row: number): boolean {
   const versions = members.versions.bytes(members.versionSet.get(row))
-  return hasLinksMark(versions[DELEGATE_MIN], versions[DELEGATE_MAX])
+  return advertisesLinks(versions[DELEGATE_MIN], versions[DELEGATE_MAX])
 }
 
 export class DirectEvents implements TimedPart {
@@ -110,7 +110,7 @@ export class DirectEvents implements TimedPart {
   }
 
   get #room(): number {
-    return this.#context.broadcasts.longest - FAN_OUT_MARK.length
+    return this.#context.broadcasts.longest - FAN_OUT_FLAG.length
   }
 
   #listReceivers(): number[] {
@@ -146,7 +146,7 @@ export class DirectEvents implements TimedPart {
       this.#repeat = undefined
       return
     }
-    const packet = makeCompound([FAN_OUT_MARK, ...events])
+    const packet = makeCompound([FAN_OUT_FLAG, ...events])
     for (const row of receivers) {
       outbox.addPacket(row, packet)
       for (const event of events) counters.observe('serf.msgs.sent', event.length - 1)

@@ -125,7 +125,7 @@ export class EventOrder {
     // Requests for events get fresh deadlines.
     this.gaps.delete(sequence)
     if (sequence.parked.size > 0) this.started.add(sequence)
-    this.#check(sequence)
+    this.#updateGap(sequence)
   }
 
   /** Whether there is room for an event, if it must wait. */
@@ -167,7 +167,7 @@ export class EventOrder {
   /** Records that the event with this sequence number exists. */
   noteNewest(sequence: SenderSequence, seq: number): void {
     this.#extend(sequence, seq)
-    this.#check(sequence)
+    this.#updateGap(sequence)
   }
 
   /** Delivers the held events before a number, and reports the missing ones. */
@@ -205,7 +205,7 @@ export class EventOrder {
       sequence.next = sequence.skippedTo > end ? Math.min(sequence.skippedFrom, end) : end
     if (sequence.skippedTo > end) sequence.skippedFrom = sequence.skippedTo = 0
     this.gaps.delete(sequence)
-    this.#check(sequence)
+    this.#updateGap(sequence)
   }
 
   /** Ends the wait for the sender's previous process, if its time is up. */
@@ -257,11 +257,11 @@ export class EventOrder {
         event = sequence.held.get(sequence.next)
       )
         this.#release(event)
-    this.#check(sequence)
+    this.#updateGap(sequence)
   }
 
   /** Call this after each change of a sequence. */
-  #check(sequence: SenderSequence): void {
+  #updateGap(sequence: SenderSequence): void {
     if (sequence.hasGap) {
       const gap = this.gaps.get(sequence) ?? new EventGap(sequence, this.path)
       this.gaps.set(sequence, gap)

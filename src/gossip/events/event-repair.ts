@@ -18,7 +18,7 @@ import type { EventGap, Route } from './event-gap.ts'
 import type { EventOrder } from './event-order.ts'
 import type { RepairRoutes } from './repair-routes.ts'
 import type { SenderSequence } from './sender-sequence.ts'
-import { SequenceChecks } from './sequence-checks.ts'
+import { SequenceAudits } from './sequence-checks.ts'
 import type { SequenceStarts } from './sequence-starts.ts'
 
 /** Polls without a response until other members are polled too, and until a relay is tried. */
@@ -37,7 +37,7 @@ const MAX_REPEATED_EVENTS = 16
  * thousands of them, while a running member has one sequence. Further messages count as lost packets.
  */
 const GONE_BUDGET = { burst: 2_000, perSecond: 500 }
-/** The sequence number in a sender's ping is normally at most this old. An older one causes a check. */
+/** The sequence number in a sender's ping is normally at most this old. An older one causes an audit. */
 const MAX_PING_LAG_MS = 2_000
 
 export interface RepairedEvents {
@@ -55,7 +55,7 @@ export class EventRepair implements TimedPart {
   readonly #starts: SequenceStarts
   readonly #routes: RepairRoutes
   readonly #events: RepairedEvents
-  readonly #checks: SequenceChecks
+  readonly #audits: SequenceAudits
   readonly #goneBudget = new TokenBucket(GONE_BUDGET.burst, GONE_BUDGET.perSecond)
   #lastPoll = 0
   /** Between these two times, a ping from an unknown member starts a push/pull with that member. */
@@ -74,7 +74,7 @@ export class EventRepair implements TimedPart {
     this.#starts = starts
     this.#routes = routes
     this.#events = events
-    this.#checks = new SequenceChecks(context, order)
+    this.#audits = new SequenceAudits(context, order)
   }
 
   get wakeAt(): number {
@@ -98,15 +98,15 @@ export class EventRepair implements TimedPart {
   }
 
   onAnswer(response: RepairResponse): void {
-    const { source, processNumber, first, hasEnded, events, poll, marks } = response
+    const { source, processNumber, first, hasEnded, events, poll, milestones } = response
     const order = this.#order
     const sequence = order.table.find(source, 0, source.length, processNumber)
     if (sequence === undefined) return
     if (order.isOwn(sequence)) return this.#events.confirm(poll)
     // `first` is above 0 only in a response from the sender itself.
     if (hasEnded || first > 0) sequence.hasEnded = hasEnded
-    if (first > 0) this.#checks.onHistory(sequence, poll, marks)
-    if (marks.length > 0) this.#starts.learn(sequence, marks, first > 0 || sequence.hasEnded)
+    if (first > 0) this.#audits.onHistory(sequence, poll, milestones)
+    if (milestones.length > 0) this.#starts.learn(sequence, milestones, first > 0 || sequence.hasEnded)
     else if (first > 0 && poll === 0 && sequence.next === 0) return this.#beginWithoutHistory(sequence)
     if (sequence.next > 0 && first > 0) this.#onOldestKept(sequence, response)
     if (events.length > 0) order.gaps.get(sequence)?.onEvents(this.#context.clock.now)
@@ -116,8 +116,8 @@ export class EventRepair implements TimedPart {
   }
 
   /** Asks a sender whether its sequence has really got as far as this member believes. */
-  check(sequence: SenderSequence): void {
-    if (!this.#checks.begin(sequence, this.#lastPoll + 1)) return
+  audit(sequence: SenderSequence): void {
+    if (!this.#audits.begin(sequence, this.#lastPoll + 1)) return
     this.#lastPoll += 1
     const ranges = [sequence.newest, sequence.newest]
     this.#send(sequence, directRoute(sequence), ranges, this.#lastPoll, this.#starts.ageMs)
@@ -129,14 +129,14 @@ export class EventRepair implements TimedPart {
     this.#meetIfUnlisted(peer, ip, port)
     // Until the first push/pull, ignore the list: the peer's state will contain these sequences.
     if (!this.#starts.hasState) return
-    for (const [index, { source, processNumber, seq, marks }] of newest.entries()) {
+    for (const [index, { source, processNumber, seq, milestones }] of newest.entries()) {
       if (seq === 0) continue
       // Skip an unknown earlier process of the pinging member, which would be mistaken for its
       // current one. A push/pull will bring that sequence with its age.
       const isPrevious = index > 0 && toLatin(source) === toLatin(newest[0].source)
       if (isPrevious && order.table.find(source, 0, source.length, processNumber) === undefined) continue
       const sequence = order.findOrAdd(source, 0, source.length, processNumber)
-      if (marks !== undefined) this.#starts.onPinged(sequence, marks)
+      if (milestones !== undefined) this.#starts.onPinged(sequence, milestones)
       if (!order.isOwn(sequence)) this.#onReported(sequence, seq, peer)
     }
   }
@@ -155,7 +155,7 @@ export class EventRepair implements TimedPart {
       return this.#order.noteNewest(sequence, seq)
     }
     const expected = sequence.history.sentBefore(this.#context.clock.now - MAX_PING_LAG_MS)
-    if (seq < expected && isEqual(peer, sequence.source)) this.check(sequence)
+    if (seq < expected && isEqual(peer, sequence.source)) this.audit(sequence)
   }
 
   /** A sender that keeps no history has the guarantees of a Serf agent: Lamport times decide. */
@@ -169,7 +169,7 @@ export class EventRepair implements TimedPart {
   /** The sender has named the first event that it still has. */
   #onOldestKept(sequence: SenderSequence, { first, events, poll }: RepairResponse): void {
     const isWithheld = poll === 0 && events.length === 0 && first <= sequence.next && sequence.hasGap
-    if (isWithheld) return this.check(sequence)
+    if (isWithheld) return this.audit(sequence)
     // Give up only on events that were already known. `first` may be wrong, so further events below
     // it are requested before they count as lost.
     this.#order.giveUp(sequence, Math.min(first, sequence.newest + 1))

@@ -3,7 +3,7 @@
  * sequence numbers: always that of this process, and those of other senders for a while after their
  * last event. A process that took over a member also lists the sequences of its predecessors.
  *
- * A ping may be all that a new member ever receives about a sender, so it also has a few marks,
+ * A ping may be all that a new member ever receives about a sender, so it also has a few milestones,
  * which date the events: see `send-history.ts`. A member that responds only to indirect probes gets
  * the list through the relay of the probe.
  */
@@ -23,10 +23,10 @@ const RECENT_PROBES = 10
 /** Bytes of an entry besides the name, and of all entries in a ping. */
 const ENTRY_BYTES = 14
 const MAX_LIST_BYTES = 256
-/** An entry has at most one mark per age. Entries beyond a ping's `MAX_LIST_MARKS` have none. */
-const MARK_AGES_MS = [1_000, 4_000, 16_000, 64_000]
-const MAX_LIST_MARKS = 8
-/** An idle sender updates its marks when they have aged by this fraction. */
+/** An entry has at most one milestone per age. Entries beyond a ping's `MAX_LIST_MILESTONES` have none. */
+const MILESTONE_AGES_MS = [1_000, 4_000, 16_000, 64_000]
+const MAX_LIST_MILESTONES = 8
+/** An idle sender updates its milestones when they have aged by this fraction. */
 const STALE_FRACTION = 0.25
 const EMPTY = new Uint8Array(0)
 
@@ -78,7 +78,7 @@ export class NewestSeqs implements TimedPart {
     const first = random.below(recent.length)
     const list: NewestEvent[] = []
     let bytes = 0
-    let markCount = 0
+    let milestoneCount = 0
     for (const { source, processNumber, announced, history, isUndated } of [
       ...own,
       ...recent.slice(first),
@@ -86,9 +86,14 @@ export class NewestSeqs implements TimedPart {
     ]) {
       bytes += source.length + ENTRY_BYTES
       if (bytes > MAX_LIST_BYTES && list.length > 0) break
-      const marks = isUndated ? [] : history.sample(clock.now, MARK_AGES_MS, announced)
-      markCount += marks.length
-      list.push({ source, processNumber, seq: announced, ...(markCount <= MAX_LIST_MARKS && { marks }) })
+      const milestones = isUndated ? [] : history.sample(clock.now, MILESTONE_AGES_MS, announced)
+      milestoneCount += milestones.length
+      list.push({
+        source,
+        processNumber,
+        seq: announced,
+        ...(milestoneCount <= MAX_LIST_MILESTONES && { milestones }),
+      })
     }
     this.#list = list.length === 0 ? EMPTY : writeNewest(list)
     outbox.toDetector({ type: 'newest-events', bytes: this.#list.slice() })

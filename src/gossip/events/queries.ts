@@ -19,12 +19,12 @@ import {
   readResponse,
   writeQuery,
 } from '../../wire/messages/queries.ts'
-import type { RestartCheck } from '../../wire/messages/restart-check.ts'
+import type { RestartInquiry } from '../../wire/messages/restart-inquiry.ts'
 import { Writer } from '../../wire/msgpack/writer.ts'
 import type { GossipContext } from '../context.ts'
 import type { DirectMessages } from './direct-messages.ts'
 import { SeenQueries } from './event-buffer.ts'
-import { QUERY_ID_RANGE, RestartChecks, restartCheckIn } from './restart-checks.ts'
+import { QUERY_ID_RANGE, RestartInquiries, restartInquiryIn } from './restart-inquiries.ts'
 
 /** Local queries that accept responses. Beyond this, the oldest is closed. */
 const MAX_OPEN_QUERIES = 4_096
@@ -40,7 +40,7 @@ interface OpenQuery {
 export class Queries {
   readonly #context: GossipContext
   readonly #seen: SeenQueries
-  readonly #restartChecks: RestartChecks
+  readonly #inquiries: RestartInquiries
   readonly #cursor = new QueryCursor()
   readonly #response = new ResponseCursor()
   readonly #writer = new Writer()
@@ -50,7 +50,7 @@ export class Queries {
 
   constructor(context: GossipContext, direct: DirectMessages) {
     this.#context = context
-    this.#restartChecks = new RestartChecks(context, direct)
+    this.#inquiries = new RestartInquiries(context, direct)
     this.#names = new CappedNames(context.counters, 'serf.queries.name')
     this.#seen = new SeenQueries(context.settings.queryBuffer)
   }
@@ -75,7 +75,7 @@ export class Queries {
 
   /** The previous process may have handled the queries up to this Lamport time. */
   continueAfter(lamportTime: number): void {
-    this.#restartChecks.begin(lamportTime)
+    this.#inquiries.begin(lamportTime)
   }
 
   /** A message with a query: memberlist's type byte, Serf's type byte, body. */
@@ -85,11 +85,11 @@ export class Queries {
     if (!readQuery(query, bytes, start + 2, end) || !isAnswerable(query)) return counters.add('drop.query')
     if (!lamport.queries.admits(query.lamportTime)) return counters.add('drop.lamport-time')
     lamport.queries.witness(query.lamportTime)
-    const check = restartCheckIn(query)
-    if (check !== undefined) return this.#onRestartCheck(check)
-    if (this.#restartChecks.isInDoubt(query.lamportTime)) {
+    const inquiry = restartInquiryIn(query)
+    if (inquiry !== undefined) return this.#onRestartInquiry(inquiry)
+    if (this.#inquiries.isInDoubt(query.lamportTime)) {
       counters.add('drop.query-old')
-      return this.#restartChecks.ask(query, bytes.subarray(start, end))
+      return this.#inquiries.ask(query, bytes.subarray(start, end))
     }
     if (!this.#isNew(query)) return
     if ((query.flags & QUERY_FLAG.noBroadcast) === 0) broadcasts.add('queries', bytes.slice(start, end))
@@ -104,11 +104,11 @@ export class Queries {
       counters.add('drop.query-response')
       return
     }
-    if (this.#restartChecks.isInDoubt(response.lamportTime)) return this.#onConfirmation(response)
+    if (this.#inquiries.isInDoubt(response.lamportTime)) return this.#onConfirmation(response)
     const open = this.#open.get(response.lamportTime)
     if (open === undefined || open.id !== response.id) counters.add('drop.query-response-unknown')
     else if (clock.now > open.endsAt) counters.add('drop.query-response-late')
-    else if (!outbox.queryResponse(bytes, start, end)) counters.add('drop.query-response-dispatch')
+    else if (!outbox.addQueryResponse(bytes, start, end)) counters.add('drop.query-response-dispatch')
   }
 
   #send(request: NewQuery): StartedQuery | Error {
@@ -156,18 +156,18 @@ export class Queries {
   }
 
   /**
-   * Confirms that a local query started after the asking member's restart. The check is in
+   * Confirms that a local query started after the asking member's restart. The inquiry is in
    * `#cursor`. Latency only makes the query look older, so a confirmation is never wrong.
    */
-  #onRestartCheck({ lamportTime, id, uptimeMs }: RestartCheck): void {
+  #onRestartInquiry({ lamportTime, id, uptimeMs }: RestartInquiry): void {
     const { now } = this.#context.clock
     const open = this.#open.get(lamportTime)
     if (open?.id === id && now < open.endsAt && now - open.startedAt < uptimeMs)
-      this.#restartChecks.confirm(this.#cursor)
+      this.#inquiries.confirm(this.#cursor)
   }
 
   #onConfirmation(response: ResponseCursor): void {
-    const message = this.#restartChecks.takeConfirmed(response)
+    const message = this.#inquiries.takeConfirmed(response)
     if (message === undefined) return this.#context.counters.add('drop.query-response-unknown')
     readQuery(this.#cursor, message, 2, message.length)
     this.#deliver(this.#cursor)
@@ -185,7 +185,7 @@ export class Queries {
     const { counters, outbox } = this.#context
     counters.add('serf.queries')
     this.#names.count(query.bytes, query.nameStart, query.nameEnd)
-    if (!outbox.query(query)) counters.add('drop.query-dispatch')
+    if (!outbox.addQuery(query)) counters.add('drop.query-dispatch')
   }
 }
 

@@ -80,7 +80,7 @@ export class RepairRoutes {
     const { members, outbox } = this.#context
     const to = this.rowOf(name)
     if (to < 0) return
-    if (!this.#peers.has(toLatin(name)) && !hasLinks(members, to) && members.mark(to) === undefined) return
+    if (!this.#peers.has(toLatin(name)) && !hasLinks(members, to) && members.stamp(to) === undefined) return
     outbox.addPlainPacket(ip, port, this.#relayed(to, message))
     outbox.sendPackets()
   }

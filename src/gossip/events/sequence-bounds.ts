@@ -4,7 +4,7 @@
  */
 import { MAX_PEER_NAME_BYTES } from '../../wire/messages/claim.ts'
 import type {
-  AgedMark,
+  AgedMilestone,
   NewestEvent,
   NewestEvents,
   RepairRequest,
@@ -29,8 +29,8 @@ export function isValidOrigin(event: { sourceStart: number; sourceEnd: number; s
   return event.sourceEnd - event.sourceStart <= MAX_PEER_NAME_BYTES && event.seq <= MAX_SEQ
 }
 
-export function isValidSummary({ source, marks }: SequenceSummary): boolean {
-  return isValidName(source) && marks.every(isValidMark)
+export function isValidSummary({ source, milestones }: SequenceSummary): boolean {
+  return isValidName(source) && milestones.every(isValidMilestone)
 }
 
 export function isValidRequest({ from, source, ranges }: RepairRequest): boolean {
@@ -45,11 +45,20 @@ export function isValidNewest({ from, newest }: NewestEvents): boolean {
   return isValidName(from) && newest.every(isValidEntry)
 }
 
-function isValidEntry({ source, seq, marks = [] }: NewestEvent): boolean {
-  return isValidName(source) && seq <= MAX_SEQ && marks.every(isValidMark) && (marks.at(-1)?.seq ?? 0) <= seq
+function isValidEntry({ source, seq, milestones = [] }: NewestEvent): boolean {
+  return (
+    isValidName(source) &&
+    seq <= MAX_SEQ &&
+    milestones.every(isValidMilestone) &&
+    (milestones.at(-1)?.seq ?? 0) <= seq
+  )
 }
 
-/** Marks must ascend by sequence number, since readers take the last mark as the newest. */
-function isValidMark({ seq, ageMs }: AgedMark, index: number, marks: readonly AgedMark[]): boolean {
-  return seq <= MAX_SEQ && ageMs <= MAX_AGE_MS && (index === 0 || seq > marks[index - 1].seq)
+/** Milestones must ascend by sequence number, since readers take the last milestone as the newest. */
+function isValidMilestone(
+  { seq, ageMs }: AgedMilestone,
+  index: number,
+  milestones: readonly AgedMilestone[],
+): boolean {
+  return seq <= MAX_SEQ && ageMs <= MAX_AGE_MS && (index === 0 || seq > milestones[index - 1].seq)
 }

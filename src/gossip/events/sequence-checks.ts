@@ -5,54 +5,54 @@
  *
  * Doubt alone changes nothing, so a late or reordered message costs only a poll.
  */
-import type { AgedMark } from '../../wire/messages/event-repair.ts'
+import type { AgedMilestone } from '../../wire/messages/event-repair.ts'
 import type { GossipContext } from '../context.ts'
 import type { EventOrder } from './event-order.ts'
 import type { SenderSequence } from './sender-sequence.ts'
 
-/** The time between two checks of a sequence. */
-const CHECK_INTERVAL_MS = 250
-/** Checks of a sequence whose response is still accepted. Beyond this, the oldest is evicted. */
-const MAX_CHECKS = 8
+/** The time between two audits of a sequence. */
+const AUDIT_INTERVAL_MS = 250
+/** Audits of a sequence whose response is still accepted. Beyond this, the oldest is evicted. */
+const MAX_AUDITS = 8
 
 /** What this member believed when it sent a poll. */
-interface Check {
+interface Audit {
   readonly poll: number
   readonly sentAt: number
   readonly newest: number
   readonly next: number
 }
 
-export class SequenceChecks {
+export class SequenceAudits {
   readonly #context: GossipContext
   readonly #order: EventOrder
-  readonly #checks = new WeakMap<SenderSequence, Check[]>()
+  readonly #audits = new WeakMap<SenderSequence, Audit[]>()
 
   constructor(context: GossipContext, order: EventOrder) {
     this.#context = context
     this.#order = order
   }
 
-  /** Records a check with this poll ID. Returns false if the last one is too recent. */
+  /** Records an audit with this poll ID. Returns false if the last one is too recent. */
   begin(sequence: SenderSequence, poll: number): boolean {
     const { now } = this.#context.clock
-    const checks = this.#checks.get(sequence) ?? []
-    if (checks.some(({ sentAt }) => now < sentAt + CHECK_INTERVAL_MS)) return false
-    const check = { poll, sentAt: now, newest: sequence.newest, next: sequence.next }
-    this.#checks.set(sequence, [...checks, check].slice(-MAX_CHECKS))
+    const audits = this.#audits.get(sequence) ?? []
+    if (audits.some(({ sentAt }) => now < sentAt + AUDIT_INTERVAL_MS)) return false
+    const audit = { poll, sentAt: now, newest: sequence.newest, next: sequence.next }
+    this.#audits.set(sequence, [...audits, audit].slice(-MAX_AUDITS))
     return true
   }
 
   /** The sender has responded to a poll with its history. */
-  onHistory(sequence: SenderSequence, poll: number, marks: readonly AgedMark[]): void {
-    const check = this.#checks.get(sequence)?.find((one) => one.poll === poll)
-    const last = marks.at(-1)?.seq
-    if (check === undefined || last === undefined || last >= check.newest) return
-    const hasPassed = check.next > last + 1
+  onHistory(sequence: SenderSequence, poll: number, milestones: readonly AgedMilestone[]): void {
+    const audit = this.#audits.get(sequence)?.find((one) => one.poll === poll)
+    const last = milestones.at(-1)?.seq
+    if (audit === undefined || last === undefined || last >= audit.newest) return
+    const hasPassed = audit.next > last + 1
     // A higher event that has arrived since the poll may be genuine and have overtaken the
     // response. Do not discard it.
-    if (sequence.heldAt >= check.sentAt && [...sequence.held.keys()].some((seq) => seq > last)) return
-    this.#checks.delete(sequence)
+    if (sequence.heldAt >= audit.sentAt && [...sequence.held.keys()].some((seq) => seq > last)) return
+    this.#audits.delete(sequence)
     this.#context.counters.add('drop.event-number')
     this.#order.retract(sequence, hasPassed ? last : Math.max(last, sequence.next - 1))
   }

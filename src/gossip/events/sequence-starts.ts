@@ -6,18 +6,18 @@
  * Lamport times cannot decide that, because the Lamport clock of a sender that is still joining, or
  * is behind a partition, lags behind the cluster's.
  *
- * Marks record by when an event had been sent: see `send-history.ts`. Any member's marks can show
- * that an event is old. They cannot show that it is new, since that member may have received it
+ * Milestones record by when an event had been sent: see `send-history.ts`. Any member's milestones can
+ * show that an event is old. They cannot show that it is new, since that member may have received it
  * late. The start is therefore open (undecided) until one of these settles it:
  *
- *     the sender's own marks    in the response to a poll. A peer responds for an exited sender
+ *     the sender's milestones   in the response to a poll. A peer responds for an exited sender
  *     the next event by gossip  gossip carries only recent events
- *     a timeout                 the marks from pings decide. An old event may then be delivered,
+ *     a timeout                 the milestones from pings decide. An old event may then be delivered,
  *                               but no new one is skipped
  */
 import type { EventPosition } from '../../mail/event-position.ts'
 import { fromLatin } from '../../util/bytes.ts'
-import type { AgedMark, SequenceSummary } from '../../wire/messages/event-repair.ts'
+import type { AgedMilestone, SequenceSummary } from '../../wire/messages/event-repair.ts'
 import type { GossipContext } from '../context.ts'
 import type { EventOrder } from './event-order.ts'
 import type { OldEventLimit } from './old-events.ts'
@@ -129,7 +129,7 @@ export class SequenceStarts {
       .filter(({ history, revealedAt }) => history.lastAt >= latestIdleAt || revealedAt > since)
       .map(({ source, processNumber, history, announced }) => ({
         ...{ source, processNumber },
-        marks: history.aged(now, STATE_HISTORY_MS, announced),
+        milestones: history.aged(now, STATE_HISTORY_MS, announced),
       }))
   }
 
@@ -148,13 +148,13 @@ export class SequenceStarts {
 
   /** Merges one of the `count` sequences of a peer's state. */
   merge(
-    { source, processNumber, marks }: SequenceSummary,
+    { source, processNumber, milestones }: SequenceSummary,
     peer: Uint8Array,
     isOld: boolean,
     count: number,
   ): void {
     const order = this.#order
-    const last = marks.at(-1)
+    const last = milestones.at(-1)
     const known = order.table.find(source, 0, source.length, processNumber)
     if (last === undefined || last.seq === 0 || order.isOwn(known)) return
     // Do not evict a sequence for an old one, or members with full tables would keep replacing each
@@ -167,26 +167,26 @@ export class SequenceStarts {
       if (!isOld && !this.#isOld(last)) this.#onRevealed(sequence, last, count)
     }
     if (isOld) order.skipOld(sequence, last.seq)
-    this.learn(sequence, marks, false)
+    this.learn(sequence, milestones, false)
   }
 
-  /** Merges marks. `isFinal`: no member has better ones. */
-  learn(sequence: SenderSequence, marks: readonly AgedMark[], isFinal: boolean): void {
+  /** Merges milestones. `isFinal`: no member has better ones. */
+  learn(sequence: SenderSequence, milestones: readonly AgedMilestone[], isFinal: boolean): void {
     const order = this.#order
-    sequence.hasFirstMark ||= marks.at(0)?.seq === 1
-    sequence.history.merge(marks, this.#context.clock.now)
-    const old = marks.findLast((mark) => this.#isOld(mark))
+    sequence.hasFirstMilestone ||= milestones.at(0)?.seq === 1
+    sequence.history.merge(milestones, this.#context.clock.now)
+    const old = milestones.findLast((milestone) => this.#isOld(milestone))
     if (old !== undefined && sequence.next === 0 && old.seq >= sequence.first) this.#onSkipped(old)
     order.skipOld(sequence, old?.seq ?? 0)
-    order.noteNewest(sequence, marks.at(-1)?.seq ?? 0)
+    order.noteNewest(sequence, milestones.at(-1)?.seq ?? 0)
     if (isFinal && this.#mayBegin(sequence)) order.begin(sequence)
   }
 
-  /** Keeps the marks of a ping, in case all members that have better ones exit. */
-  onPinged(sequence: SenderSequence, marks: readonly AgedMark[]): void {
+  /** Keeps the milestones of a ping, in case all members that have better ones exit. */
+  onPinged(sequence: SenderSequence, milestones: readonly AgedMilestone[]): void {
     if (!sequence.isUndated) return
     sequence.pinged ??= new SendHistory()
-    sequence.pinged.merge(marks, this.#context.clock.now)
+    sequence.pinged.merge(milestones, this.#context.clock.now)
   }
 
   /** No member has fixed the start of a sequence in time. */
@@ -213,8 +213,8 @@ export class SequenceStarts {
 
   /**
    * Whether the timeout of an undated sequence must wait until this member has discovered more
-   * members. Without their marks, all events that the sender has ever sent would count as new. That
-   * happens to members that restart together and find each other first.
+   * members. Without their milestones, all events that the sender has ever sent would count as new.
+   * That happens to members that restart together and find each other first.
    */
   awaitsMembers({ isUndated, hasEnded, source, history }: SenderSequence): boolean {
     const { members, self, clock } = this.#context
@@ -228,7 +228,7 @@ export class SequenceStarts {
    * member's states even if it is idle, so that others on the same side of a partition notice the
    * loss too.
    */
-  #onRevealed(sequence: SenderSequence, { ageMs }: AgedMark, sequencesInState: number): void {
+  #onRevealed(sequence: SenderSequence, { ageMs }: AgedMilestone, sequencesInState: number): void {
     sequence.revealedAt = this.#context.clock.now
     if (ageMs >= MAX_SILENCE_MS || sequencesInState >= FULL_STATE_SEQUENCES) this.#order.uncounted.suspect()
   }
@@ -237,7 +237,7 @@ export class SequenceStarts {
    * Events are skipped as old. If they were sent after the first contact, only an eviction made
    * them old, and they may never have been delivered.
    */
-  #onSkipped({ ageMs }: AgedMark): void {
+  #onSkipped({ ageMs }: AgedMilestone): void {
     const sentAt = this.#context.clock.now - ageMs
     if (sentAt >= this.#contactAt) this.#order.uncounted.suspect(sentAt)
   }
@@ -247,7 +247,7 @@ export class SequenceStarts {
     return first === 1 || this.hasState
   }
 
-  #isOld({ ageMs }: AgedMark): boolean {
+  #isOld({ ageMs }: AgedMilestone): boolean {
     return this.#context.clock.now - ageMs < this.#countsFrom
   }
 

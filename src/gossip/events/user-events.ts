@@ -167,7 +167,7 @@ export class UserEvents implements TimedPart {
     const { clock, outbox, counters } = this.#context
     this.#applyParked()
     for (const copy of this.#copies.take(clock.now))
-      if (!outbox.userEvent(copy.event, copy.lamportTime, 'replayed')) counters.add('drop.event-dispatch')
+      if (!outbox.addUserEvent(copy.event, copy.lamportTime, 'replayed')) counters.add('drop.event-dispatch')
     if (this.#dropped.size > 0 && outbox.hasRoom) this.#reportDropped()
     for (const part of this.#timed) part.wake()
   }
@@ -234,7 +234,8 @@ export class UserEvents implements TimedPart {
     const { lamportTime } = cursor
     this.seen.add(lamportTime, event)
     if (arrival === 'message') broadcasts.add('events', event.bytes)
-    if (!outbox.userEvent(cursor, lamportTime, sourceOf(cursor, arrival))) counters.add('drop.event-dispatch')
+    if (!outbox.addUserEvent(cursor, lamportTime, sourceOf(cursor, arrival)))
+      counters.add('drop.event-dispatch')
   }
 
   /** The event in the cursor has a sender and a sequence number. */
@@ -262,7 +263,7 @@ export class UserEvents implements TimedPart {
    * than the last delivered event, so a newer one may have been skipped by mistake: ask its sender.
    */
   #onPassed(sequence: SenderSequence, lamportTime: number): void {
-    if (lamportTime > sequence.deliveredTime && lamportTime >= this.old.joinTime) this.#repair.check(sequence)
+    if (lamportTime > sequence.deliveredTime && lamportTime >= this.old.joinTime) this.#repair.audit(sequence)
   }
 
   /** Only a join that asks for old events delivers them, and never after newer ones of their sender. */
@@ -328,7 +329,7 @@ export class UserEvents implements TimedPart {
     const { counters, outbox } = this.#context
     if (source === 'known') return
     if (this.#dropped.has(sequence) && outbox.hasRoom) this.#reportDropped()
-    if (outbox.userEvent(event, lamportTime, source)) return
+    if (outbox.addUserEvent(event, lamportTime, source)) return
     counters.add('drop.event-dispatch')
     this.#dropped.set(sequence, (this.#dropped.get(sequence) ?? 0) + 1)
   }
@@ -337,7 +338,7 @@ export class UserEvents implements TimedPart {
   #lose(sequence: SenderSequence, count: number): void {
     const { counters, outbox } = this.#context
     counters.add('events.lost', count)
-    outbox.eventsLost(sequence.source, count)
+    outbox.addLostEvents(sequence.source, count)
   }
 
   #reportDropped(): void {
@@ -364,7 +365,7 @@ export class UserEvents implements TimedPart {
     const state = lamportTime >= this.old.joinTime && this.order.hasOthers ? 'waiting' : 'delivered'
     this.#copies.add(copy, lamportTime, clock.now, state)
     if (state === 'waiting') return
-    if (!outbox.userEvent(cursor, lamportTime, 'replayed')) counters.add('drop.event-dispatch')
+    if (!outbox.addUserEvent(cursor, lamportTime, 'replayed')) counters.add('drop.event-dispatch')
   }
 
   /** Most events of a state are duplicates. The others are re-encoded as their original message. */

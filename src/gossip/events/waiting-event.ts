@@ -4,7 +4,7 @@
  * flagged after a while, which makes receivers ask the sender for the event's age.
  */
 import type { TimedPart } from '../../mail/actor.ts'
-import { markAsWaited } from '../../wire/messages/user-events.ts'
+import { withWaitedFlag } from '../../wire/messages/user-events.ts'
 import type { GossipContext } from '../context.ts'
 
 /** Most joins take less time, and their events cause no polls. */
@@ -35,7 +35,7 @@ export class WaitingEvent implements TimedPart {
     this.wakeAt = Number.POSITIVE_INFINITY
     const message = broadcasts.events.message(KEY)
     if (message === undefined || members.aliveCount > 1) return
-    const marked = markAsWaited(message)
-    if (broadcasts.fits(marked.length)) broadcasts.add('events', marked, KEY)
+    const flagged = withWaitedFlag(message)
+    if (broadcasts.fits(flagged.length)) broadcasts.add('events', flagged, KEY)
   }
 }

@@ -4,7 +4,7 @@
  * (pinging) a few of them, to notice when the network heals.
  *
  *     an ack --> push/pull --> the responder's state brings back all members
- *                    '--> TCP fails: all are called, and each one that responds is alive again
+ *                    '--> TCP fails: all are pinged, and each one that responds is alive again
  */
 import type { TimedPart } from '../../mail/actor.ts'
 import { STATUS } from '../../mail/event-records.ts'
@@ -13,10 +13,10 @@ import type { GossipContext } from '../context.ts'
 import type { Membership } from '../membership/membership.ts'
 import type { PushPull } from '../push-pull/push-pull.ts'
 import type { Exchange } from '../streams/exchange.ts'
-import { callOf } from '../table/calls.ts'
-import { MAX_CALLS_PER_STEP, STEPS_PER_INTERVAL } from './roll-call.ts'
+import { pingTargetOf } from '../table/ping-target.ts'
+import { MAX_PINGS_PER_STEP, STEPS_PER_INTERVAL } from './roll-call.ts'
 
-const CALLS_PER_PAUSE = 3
+const PINGS_PER_PAUSE = 3
 /** Calls pause for this fraction of the time since the last verdict, and at least a probe interval. */
 const PAUSE_FACTOR = 0.05
 /** Calls stop after this many probe intervals. By then they are as rare as reconnects, which take over. */
@@ -27,12 +27,12 @@ export class LocalVerdicts implements TimedPart {
   readonly #context: GossipContext
   readonly #membership: Membership
   readonly #pushPull: PushPull
-  /** When each member failed, by row. The member that is called next comes first. */
+  /** When each member failed, by row. The member that is pinged next comes first. */
   readonly #failedAt = new Map<number, number>()
   #lastVerdictAt = 0
   #isDialing = false
   /**
-   * Set while push/pulls fail and all failed members are called instead: the rows still to call,
+   * Set while push/pulls fail and all failed members are pinged instead: the rows still to ping,
    * and whether any has responded, which starts another sweep.
    */
   #sweep: { pending: number[]; hasAck: boolean } | undefined
@@ -70,9 +70,9 @@ export class LocalVerdicts implements TimedPart {
     const isOver = elapsedMs > MAX_INTERVALS * settings.probeInterval && this.#sweep === undefined
     if (isOver || self.phase !== 'alive') this.#failedAt.clear()
     if (this.#sweep?.pending.length === 0) this.#sweep = this.#sweep.hasAck ? this.#newSweep() : undefined
-    const rows = this.#sweep?.pending.splice(0, MAX_CALLS_PER_STEP) ?? this.#nextRows()
-    const calls = rows.filter((row) => this.#stands(row)).map((row) => callOf(members, row))
-    if (calls.length > 0) outbox.toDetector({ type: 'call', calls })
+    const rows = this.#sweep?.pending.splice(0, MAX_PINGS_PER_STEP) ?? this.#nextRows()
+    const targets = rows.filter((row) => this.#stands(row)).map((row) => pingTargetOf(members, row))
+    if (targets.length > 0) outbox.toDetector({ type: 'ping-members', targets })
     if (this.#sweep !== undefined) {
       // After the last calls of a sweep, wait a whole probe interval for their acks.
       const steps = this.#sweep.pending.length > 0 ? STEPS_PER_INTERVAL : 1
@@ -93,7 +93,7 @@ export class LocalVerdicts implements TimedPart {
   #nextRows(): number[] {
     const rows: number[] = []
     for (const row of this.#failedAt.keys())
-      if (this.#stands(row) && rows.push(row) === CALLS_PER_PAUSE) break
+      if (this.#stands(row) && rows.push(row) === PINGS_PER_PAUSE) break
     for (const row of rows) {
       this.#failedAt.delete(row)
       this.#failedAt.set(row, this.#context.members.leftAt(row))

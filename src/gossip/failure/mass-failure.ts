@@ -133,8 +133,8 @@ export class MassFailure implements TimedPart {
     this.#stepAt = clock.now
   }
 
-  /** A member has responded to a call. */
-  onCallAcked(row: number, instance: number, isDirect: boolean): void {
+  /** A member has responded to a ping of the roll call. */
+  onMemberAcked(row: number, instance: number, isDirect: boolean): void {
     if (!this.#context.members.isCurrent(row, instance)) return
     this.#verdicts.onAck(row)
     this.#rollCall?.onAck(row, isDirect)

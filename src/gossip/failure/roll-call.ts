@@ -2,23 +2,23 @@
  * Finds out that most members are unreachable. Probes would need up to eight intervals for each of
  * them, since the missing nacks raise the health score.
  *
- *     a sample is called --> all are called, in rounds --> the silent ones have failed
+ *     a sample is pinged --> all are pinged, in rounds --> the silent ones have failed
  *              '--------------------'--> over a quarter respond: the probes suffice
  *
  * This node may be the one that is cut off. So a roll call raises no suspicion, lasts about as long
  * as an unconfirmed one, and its verdicts stay local: see `local-verdicts.ts`. Its steps are
  * counted, not timed, so a slow node takes longer.
  */
-import type { Call } from '../../mail/mail.ts'
+import type { PingTarget } from '../../mail/mail.ts'
 import { formatIp } from '../../wire/address.ts'
 import type { GossipContext } from '../context.ts'
-import { callOf } from '../table/calls.ts'
 import { chooseRows } from '../table/node-list.ts'
+import { pingTargetOf } from '../table/ping-target.ts'
 import { isActive } from '../table/protocol-rules.ts'
 
 export const STEPS_PER_INTERVAL = 4
 /** Above about 1,300 members, this makes the rounds longer. */
-export const MAX_CALLS_PER_STEP = 64
+export const MAX_PINGS_PER_STEP = 64
 const SAMPLE_MEMBERS = 16
 /** Rounds that call only the sample. Each takes a probe interval, and the last one also uses TCP. */
 const SAMPLE_ROUNDS = 4
@@ -37,7 +37,7 @@ const MAX_SCALED_MEMBERS = 50
  */
 const MIN_INTERVALS = 28
 
-interface Called {
+interface Pinged {
   readonly instance: number
   readonly incarnation: number
 }
@@ -46,15 +46,15 @@ interface Called {
 export class RollCall {
   readonly #context: GossipContext
   /** By row. */
-  readonly #silent = new Map<number, Called>()
+  readonly #silent = new Map<number, Pinged>()
   readonly #responders = new Set<number>()
   /** The responders that this node reaches directly. */
   readonly #relays: { ip: string; port: number }[] = []
-  /** The rows that this round has yet to call. */
+  /** The rows that this round has yet to ping. */
   #pending: number[] = []
   #stepsLeft = 0
   #stepsPerRound = STEPS_PER_INTERVAL
-  /** Negative while the sample is called. */
+  /** Negative while the sample is pinged. */
   #round = -SAMPLE_ROUNDS - 1
   #lastAckRound = this.#round
 
@@ -73,7 +73,7 @@ export class RollCall {
     return this.#round >= 0 && this.#responders.size === 0
   }
 
-  /** Calls the next members. After the last round, it returns the rows of the silent ones instead. */
+  /** Pings the next members. After the last round, it returns the rows of the silent ones instead. */
   step(): number[] | undefined {
     if (this.#stepsLeft <= 0 && this.#pending.length === 0) {
       this.#round += 1
@@ -84,9 +84,9 @@ export class RollCall {
       this.#stepsLeft = this.#stepsPerRound
     }
     const count = Math.ceil(this.#pending.length / Math.max(1, this.#stepsLeft--))
-    const rows = this.#pending.splice(0, Math.min(count, MAX_CALLS_PER_STEP))
-    const calls = rows.filter((row) => this.#isSilent(row)).map((row) => this.#callOf(row))
-    if (calls.length > 0) this.#context.outbox.toDetector({ type: 'call', calls })
+    const rows = this.#pending.splice(0, Math.min(count, MAX_PINGS_PER_STEP))
+    const targets = rows.filter((row) => this.#isSilent(row)).map((row) => this.#targetOf(row))
+    if (targets.length > 0) this.#context.outbox.toDetector({ type: 'ping-members', targets })
     return undefined
   }
 
@@ -125,21 +125,21 @@ export class RollCall {
     return [...this.#silent.keys()].filter((row) => this.#isSilent(row))
   }
 
-  /** Whether a called member has shown no sign of life. A newer incarnation counts as one. */
+  /** Whether a pinged member has shown no sign of life. A newer incarnation counts as one. */
   #isSilent(row: number): boolean {
     const { members } = this.#context
-    const called = this.#silent.get(row)
-    if (called === undefined || !members.isCurrent(row, called.instance)) return false
-    return isActive(members.state[row]) && members.incarnation.get(row) === called.incarnation
+    const pinged = this.#silent.get(row)
+    if (pinged === undefined || !members.isCurrent(row, pinged.instance)) return false
+    return isActive(members.state[row]) && members.incarnation.get(row) === pinged.incarnation
   }
 
-  #callOf(row: number): Call {
+  #targetOf(row: number): PingTarget {
     const { members, random } = this.#context
     const round = this.#round
-    // A few responders relay for all silent members. To limit their load, each member is called
+    // A few responders relay for all silent members. To limit their load, each member is pinged
     // indirectly only in every second round.
     const hasRelay = this.#relays.length > 0 && (row + round) % 2 === 0
     const relay = hasRelay ? this.#relays[random.below(this.#relays.length)] : undefined
-    return { ...callOf(members, row), overTcp: round === -1 || round === row % TCP_ROUNDS, relay }
+    return { ...pingTargetOf(members, row), overTcp: round === -1 || round === row % TCP_ROUNDS, relay }
   }
 }

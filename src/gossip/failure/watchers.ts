@@ -61,7 +61,7 @@ export class Watchers implements TimedPart {
   }
 
   /** Schedules a new choice if members have changed. Call this at the end of every turn. */
-  check(): void {
+  update(): void {
     const { members, self, clock } = this.#context
     if (self.row < 0) return
     // A leaving member releases its watchers at once, so that they do not mistake its exit for a failure.
@@ -100,7 +100,7 @@ export class Watchers implements TimedPart {
   }
 
   /** New connections need a ping with the new keys. */
-  keysChanged(): void {
+  onKeysChanged(): void {
     this.#sentList = ''
     this.#seenChanges = -1
   }

@@ -86,7 +86,7 @@ export class JoinWaits {
   }
 
   /** To be called at the end of every turn, and before the next attempt begins. */
-  check(): void {
+  update(): void {
     if (this.#calls.length === 0) return
     const { clock, outbox, self } = this.#context
     const isJoined = this.#rejoin.connection === 'joined'

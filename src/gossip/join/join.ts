@@ -178,7 +178,7 @@ export class Joins {
   wake(): void {
     this.#dialer.wake()
     this.#confirmation.wake()
-    this.waits.check()
+    this.waits.update()
     const rejoin = this.#rejoin.takeAttempt()
     if (rejoin !== undefined) this.#startRejoin(rejoin)
   }

@@ -138,7 +138,7 @@ export class Rejoin {
   takeAttempt(): RejoinAttempt | undefined {
     const { clock, random, members } = this.#context
     if (this.#isLeaving) return undefined
-    this.#checkAlone()
+    this.#updateAlone()
     if (clock.now >= this.#snapshotWarningAt) this.#warnOfSnapshot()
     if (!this.#schedule.isDue) return undefined
     const seeds = [...this.#seeds, ...this.#dynamicSeeds]
@@ -175,7 +175,7 @@ export class Rejoin {
   }
 
   /** Restarts the schedule when this member has lost its last peer, or found its first. */
-  #checkAlone(): void {
+  #updateAlone(): void {
     const isAlone = this.#context.members.aliveCount <= 1
     if (!isAlone) {
       this.#wasJoined = true

@@ -34,7 +34,7 @@ export class GracefulLeave {
   /** The deadline of the current step. */
   #endsAt = Number.POSITIVE_INFINITY
   /** When a step that waits for a broadcast next checks that a receiver remains. */
-  #checkAt = Number.POSITIVE_INFINITY
+  #verifyPeersAt = Number.POSITIVE_INFINITY
 
   constructor(
     context: GossipContext,
@@ -51,7 +51,7 @@ export class GracefulLeave {
   }
 
   get wakeAt(): number {
-    return Math.min(this.#endsAt, this.#checkAt)
+    return Math.min(this.#endsAt, this.#verifyPeersAt)
   }
 
   /** The command `leave`. A second one completes together with the first. */
@@ -65,14 +65,14 @@ export class GracefulLeave {
   start(): void {
     const { self, outbox } = this.#context
     if (this.#step !== 'none') return
-    this.#clockReport.leaving()
+    this.#clockReport.onLeaving()
     self.phase = 'leaving'
     this.#joins.stop()
     this.#hasPeers = this.#statuses.counts().othersAlive > 0
     this.#enter('intent')
     const message = this.#statuses.announceLeave(self.row, 'keep', () => {
       this.#isIntentSent = true
-      this.#checkIntent()
+      this.#finishIntentIfAcked()
     })
     outbox.toDetector({ type: 'leaving', bytes: message.slice() })
   }
@@ -84,16 +84,16 @@ export class GracefulLeave {
   onAcknowledged(count: number, awaited: number): void {
     this.#acked = count
     this.#awaited = awaited
-    this.#checkIntent()
+    this.#finishIntentIfAcked()
   }
 
-  #checkIntent(): void {
+  #finishIntentIfAcked(): void {
     if (this.#isIntentSent && this.#awaited === 0) this.#finish('intent')
   }
 
   wake(): void {
     const { clock, settings } = this.#context
-    if (clock.now >= this.#checkAt) this.#checkPeers()
+    if (clock.now >= this.#verifyPeersAt) this.#verifyPeers()
     // Each step follows even if the previous step's broadcast timed out.
     while (clock.now >= this.#endsAt) {
       if (this.#step === 'intent') {
@@ -101,7 +101,7 @@ export class GracefulLeave {
         this.#membership.leave(() => this.#finish('death'))
       } else if (this.#step === 'death') {
         this.#step = 'delay'
-        this.#checkAt = Number.POSITIVE_INFINITY
+        this.#verifyPeersAt = Number.POSITIVE_INFINITY
         this.#endsAt = this.#hasPeers ? clock.now + settings.leavePropagateDelay : clock.now
       } else {
         this.#step = 'done'
@@ -115,14 +115,14 @@ export class GracefulLeave {
     const { clock, settings } = this.#context
     this.#step = step
     this.#endsAt = this.#hasPeers ? clock.now + settings.broadcastTimeout : clock.now
-    this.#checkAt = clock.now + settings.probeInterval
+    this.#verifyPeersAt = clock.now + settings.probeInterval
   }
 
   /** When all others have left or failed meanwhile, a broadcast could only time out. */
-  #checkPeers(): void {
+  #verifyPeers(): void {
     const { clock, settings, members, self } = this.#context
     const { othersAlive, leaving } = this.#statuses.counts()
-    this.#checkAt = clock.now + settings.probeInterval
+    this.#verifyPeersAt = clock.now + settings.probeInterval
     if (othersAlive + leaving > Number(members.status[self.row] === STATUS.leaving)) return
     this.#hasPeers = false
     this.#endsAt = clock.now

@@ -32,8 +32,8 @@ export class EncryptionKeys {
     if (mail.type === 'keyring-set') return outbox.toDispatch(mail)
     framing.encryption.keyring.replace(mail.keys)
     Object.assign(framing.encryption, mail.verify)
-    memory?.keys(mail.keys)
-    if (mail.verify !== undefined) memory?.verification(mail.verify)
+    memory?.saveKeys(mail.keys)
+    if (mail.verify !== undefined) memory?.saveVerification(mail.verify)
     // With the first key, packets have less room for broadcasts.
     broadcasts.dropTooLong()
     outbox.toDetector(mail)

@@ -159,7 +159,7 @@ export class LocalTags {
   /** Keeps the tags of the application, also for a restart after a crash. */
   #keep(tags: Tags): void {
     this.#tags = tags
-    this.#environment.memory?.tags(this.#encode(tags))
+    this.#environment.memory?.saveTags(this.#encode(tags))
   }
 
   #encode(tags: Tags): Uint8Array {

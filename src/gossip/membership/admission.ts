@@ -26,7 +26,7 @@ import { Networks } from '../../wire/networks.ts'
 import { decodeTags, MAX_TAGS_BYTES, tagValues } from '../../wire/tags.ts'
 import type { GossipContext } from '../context.ts'
 import type { GossipEnvironment } from '../environment.ts'
-import { addressStart } from '../table/claim-checks.ts'
+import { addressStart } from '../table/claim-validation.ts'
 import { LinkAdmission } from './link-admission.ts'
 
 /** Milliseconds between two reports about one name. */

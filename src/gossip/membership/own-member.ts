@@ -4,7 +4,7 @@ import { toLatin } from '../../util/bytes.ts'
 import { STATE } from '../../wire/message-types.ts'
 import type { Claim } from '../../wire/messages/claim.ts'
 import type { GossipContext } from '../context.ts'
-import { isAtAddress, isSameEntry } from '../table/claim-checks.ts'
+import { isAtAddress, isSameEntry } from '../table/claim-validation.ts'
 import { NODE_STATE, nextIncarnation } from '../table/protocol-rules.ts'
 import { type Ipv4Form, ipv4FormOf, writtenAs } from './address-form.ts'
 import type { Announcer } from './announcer.ts'
@@ -120,7 +120,7 @@ export class OwnMember {
   }
 
   /**
-   * Sends a changed mark in a join intent, which Serf agents forward. They ignore an old Lamport
+   * Sends a changed stamp in a join intent, which Serf agents forward. They ignore an old Lamport
    * time, so this waits for the first state.
    */
   announceProcess(): void {
@@ -164,7 +164,7 @@ export class OwnMember {
   refute(suspected: number, from: Uint8Array): void {
     const { self, clock } = this.#context
     this.#history.add(self.name, 'refuted', suspected, toLatin(from), 0, clock.now)
-    this.#history.refuted(toLatin(from), clock.now)
+    this.#history.onRefuted(toLatin(from), clock.now)
     this.process.onRefuted(suspected, this.isKnown)
     this.#refutation.refute(suspected)
     if (!this.#refutation.isSuspended) this.#corrections.onOutdatedSuspicion(self.row, from)

@@ -1,9 +1,9 @@
 /**
- * The mark of this process, which must outrank those of earlier processes with its name and address.
+ * The stamp of this process, which must outrank those of earlier processes with its name and address.
  * A restarted process starts at incarnation 1, so its entry can equal the old one in every field
  * that Serf has. These show that an incarnation was used by an earlier process:
  *
- * - A mark with another ID.
+ * - A stamp with another ID.
  * - A claim above the own incarnation, or one that must be refuted before any peer knows this process.
  * - Every peer that got this node's state had listed it already. The first of them cannot have
  *   learned of this process.
@@ -13,9 +13,9 @@
  */
 import { STATE } from '../../wire/message-types.ts'
 import type { Claim } from '../../wire/messages/claim.ts'
-import { isLater, markAt, type ProcessMark } from '../../wire/messages/process-mark.ts'
+import { isLater, type ProcessStamp, stampAt } from '../../wire/messages/process-stamp.ts'
 import type { GossipContext } from '../context.ts'
-import { isAtAddress, isSameEntry } from '../table/claim-checks.ts'
+import { isAtAddress, isSameEntry } from '../table/claim-validation.ts'
 import { isBelievable } from '../table/protocol-rules.ts'
 
 /** Generations can be compared for 6 years. */
@@ -23,16 +23,16 @@ const GENERATION_MS = 100
 
 export class OwnProcess {
   readonly #context: GossipContext
-  #mark: ProcessMark = { id: 0, generation: 0, since: 1, incarnation: 1, isShared: false }
-  /** After a thread's crash or a take-over, claims without a mark may be about this process. */
+  #stamp: ProcessStamp = { id: 0, generation: 0, since: 1, incarnation: 1, isShared: false }
+  /** After a thread's crash or a take-over, claims without a stamp may be about this process. */
   #isContinued = false
-  /** The states that this node has sent, less those of peers that had listed it without its mark. */
+  /** The states that this node has sent, less those of peers that had listed it without its stamp. */
   #unexplainedStates = 0
   /** The lowest incarnation in those entries. */
   #lowestListed = Number.POSITIVE_INFINITY
   /** This node must announce an incarnation above this one. */
   outranked = 0
-  /** Whether the mark has changed since the last join intent. */
+  /** Whether the stamp has changed since the last join intent. */
   isUnannounced = false
 
   constructor(context: GossipContext) {
@@ -42,13 +42,13 @@ export class OwnProcess {
   begin(isContinued: boolean): void {
     const { settings, self, members, clock, wallOffsetMs } = this.#context
     this.#isContinued = isContinued
-    this.#mark = {
-      ...this.#mark,
+    this.#stamp = {
+      ...this.#stamp,
       id: self.identity.shareId ?? settings.processId,
       generation: ((clock.now + wallOffsetMs()) / GENERATION_MS) >>> 0,
       isShared: settings.share !== undefined,
     }
-    members.setOwnMark(self.row, this.#mark)
+    members.setOwnStamp(self.row, this.#stamp)
   }
 
   onAnnounced(): void {
@@ -63,11 +63,11 @@ export class OwnProcess {
   onClaim(claim: Claim, isKnown: boolean): void {
     const { members, self } = this.#context
     if (!isAtAddress(this.#context, self.row, claim)) return
-    const mark = markAt(claim.bytes, claim.markAt)
-    const isOwn = mark?.id === this.#mark.id
-    if (mark !== undefined && !isOwn) this.#outrank(mark)
+    const stamp = stampAt(claim.bytes, claim.stampAt)
+    const isOwn = stamp?.id === this.#stamp.id
+    if (stamp !== undefined && !isOwn) this.#outrank(stamp)
     if (this.#isContinued) return
-    const isSame = claim.state === STATE.alive && mark === undefined && isSameEntry(members, self.row, claim)
+    const isSame = claim.state === STATE.alive && stamp === undefined && isSameEntry(members, self.row, claim)
     const isAhead = claim.incarnation > members.incarnation.get(self.row)
     if (isAhead || (!isKnown && !isOwn && !isSame)) this.#succeed(claim.incarnation)
   }
@@ -75,7 +75,7 @@ export class OwnProcess {
   /** A peer's state lists this node. Call this once for each state. */
   onEntry(claim: Claim): void {
     if (this.#isContinued || !isAtAddress(this.#context, this.#context.self.row, claim)) return
-    if (markAt(claim.bytes, claim.markAt)?.id === this.#mark.id) return
+    if (stampAt(claim.bytes, claim.stampAt)?.id === this.#stamp.id) return
     this.#lowestListed = Math.min(this.#lowestListed, claim.incarnation)
     this.#unexplainedStates -= 1
     if (this.#unexplainedStates === 0) this.#succeed(this.#lowestListed)
@@ -86,11 +86,11 @@ export class OwnProcess {
     if (!isKnown && !this.#isContinued && this.#unexplainedStates === 0) this.#succeed(incarnation)
   }
 
-  #outrank(other: ProcessMark): void {
+  #outrank(other: ProcessStamp): void {
     const { members, self } = this.#context
     this.#succeed(other.incarnation)
-    if (isLater(this.#mark.generation, other.generation)) return
-    this.#mark.generation = (other.generation + 1) >>> 0
+    if (isLater(this.#stamp.generation, other.generation)) return
+    this.#stamp.generation = (other.generation + 1) >>> 0
     // Only a new incarnation spreads the change.
     this.outranked = Math.max(this.outranked, members.incarnation.get(self.row))
     this.isUnannounced = true
@@ -99,9 +99,9 @@ export class OwnProcess {
   /** An earlier process has used this incarnation. */
   #succeed(incarnation: number): void {
     const { members, self } = this.#context
-    if (incarnation < this.#mark.since || !isBelievable(incarnation, members.incarnation.get(self.row)))
+    if (incarnation < this.#stamp.since || !isBelievable(incarnation, members.incarnation.get(self.row)))
       return
-    this.#mark.since = incarnation + 1
+    this.#stamp.since = incarnation + 1
     this.outranked = Math.max(this.outranked, incarnation)
     this.isUnannounced = true
   }

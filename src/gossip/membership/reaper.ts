@@ -106,7 +106,7 @@ export class Reaper {
     for (const row of this.#goneRows()) {
       if (row === self.row || clock.now - members.goneAt(row) < settings.gossipToTheDeadTime) continue
       members.setState(row, NODE_STATE.forgotten, clock.now)
-      outbox.peerChanged(row)
+      outbox.onPeerChanged(row)
       if (members.status[row] === STATUS.none) this.#freeRow(row)
     }
   }
@@ -170,7 +170,7 @@ export class Reaper {
     const { members, outbox, counters, clock } = this.#context
     this.#intents.keepForRemoved(toLatin(members.name(row)), members.statusTime(row), clock.now)
     counters.add('folkmoot.member.reaped')
-    outbox.memberEvent(EVENT.memberReap, row)
+    outbox.addMemberEvent(EVENT.memberReap, row)
     // Peers believe a leave in a state, and a failed member may be alive behind a partition.
     const tombstone = members.status[row] === STATUS.failed ? NODE_STATE.dead : NODE_STATE.left
     members.setStatus(row, STATUS.none)

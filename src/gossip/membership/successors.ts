@@ -18,9 +18,9 @@ import { Throttle } from '../../util/rate-limits.ts'
 import { formatIp } from '../../wire/address.ts'
 import { MESSAGE } from '../../wire/message-types.ts'
 import type { Claim } from '../../wire/messages/claim.ts'
-import { markAt } from '../../wire/messages/process-mark.ts'
+import { stampAt } from '../../wire/messages/process-stamp.ts'
 import type { GossipContext } from '../context.ts'
-import { isAtAddress } from '../table/claim-checks.ts'
+import { isAtAddress } from '../table/claim-validation.ts'
 import { aliveOverrules, deadOverrules } from '../table/protocol-rules.ts'
 import type { Announcer } from './announcer.ts'
 
@@ -151,12 +151,12 @@ export class Successors implements TimedPart {
     return deadOverrules(incarnation, members.state[row], members.incarnation.get(row))
   }
 
-  /** An entry of a state has an address and a mark. After a partition it can be of any age. */
+  /** An entry of a state has an address and a stamp. After a partition it can be of any age. */
   #namesOtherProcess(row: number, claim: Claim): boolean {
     if (!claim.isEntry) return false
-    const known = this.#context.members.marks.get(row)
-    const mark = markAt(claim.bytes, claim.markAt)
-    const isOtherMark = known !== undefined && mark !== undefined && known.id !== mark.id
-    return isOtherMark || !isAtAddress(this.#context, row, claim)
+    const known = this.#context.members.stamps.get(row)
+    const stamp = stampAt(claim.bytes, claim.stampAt)
+    const isOtherStamp = known !== undefined && stamp !== undefined && known.id !== stamp.id
+    return isOtherStamp || !isAtAddress(this.#context, row, claim)
   }
 }

@@ -89,7 +89,7 @@ export class StateWriter {
           port: members.port[row],
           versions: members.versions.bytes(members.versionSet.get(row)),
           state: members.state[row],
-          mark: members.mark(row),
+          stamp: members.stamp(row),
         })
         count += 1
       }

@@ -23,16 +23,16 @@ export interface InboundStream {
 /** Which sides of a stream have ended. */
 export interface StreamEnds {
   /** The first side that ended. */
-  ended: 'none' | 'ours' | 'theirs'
+  recordEnd: 'none' | 'ours' | 'theirs'
   isOver: boolean
 }
 
-export const STILL_OPEN: Readonly<StreamEnds> = { ended: 'none', isOver: false }
+export const STILL_OPEN: Readonly<StreamEnds> = { recordEnd: 'none', isOver: false }
 
 /** Records that one side has ended. */
-export function ended(stream: StreamEnds, side: 'ours' | 'theirs'): void {
-  if (stream.ended === 'none') stream.ended = side
-  else if (stream.ended !== side) stream.isOver = true
+export function recordEnd(stream: StreamEnds, side: 'ours' | 'theirs'): void {
+  if (stream.recordEnd === 'none') stream.recordEnd = side
+  else if (stream.recordEnd !== side) stream.isOver = true
 }
 
 /**

@@ -37,7 +37,7 @@ import {
   KEY_REASONS,
   SILENT_CLOSE_MESSAGE,
 } from './exchange.ts'
-import { ended, type InboundStream, STILL_OPEN, type StreamEnds, streamToClose } from './stream-limits.ts'
+import { type InboundStream, recordEnd, STILL_OPEN, type StreamEnds, streamToClose } from './stream-limits.ts'
 import { CLOSE_REASON, MAX_WATCHED_STREAMS, type WatchEnd, WatchedStreams } from './watched-streams.ts'
 
 export type StreamMail = Extract<ToGossip, { type: `stream-${string}` }>
@@ -308,7 +308,7 @@ export class TcpStreams {
     if (this.watched.has(id)) return this.#endWatched(id, 'unannounced')
     const stream = this.#open.get(id)
     // A peer may half-close before it has the response. The deadline closes the stream.
-    if (stream?.isSettled) return ended(stream, 'theirs')
+    if (stream?.isSettled) return recordEnd(stream, 'theirs')
     if (stream === undefined) return
     this.#close(stream)
     if (stream.request !== undefined) {
@@ -358,7 +358,7 @@ export class TcpStreams {
 
   #settle(stream: Stream, step: StreamStep): void {
     stream.isSettled = true
-    this.#checkLength(stream)
+    this.#warnIfNearLimit(stream)
     const { reader } = stream
     stream.reader = undefined
     if (stream.request === undefined) this.#serve(stream, step, reader)
@@ -366,7 +366,7 @@ export class TcpStreams {
   }
 
   /** Warns of an encrypted message that is near the limit, while peers still accept it. */
-  #checkLength({ reader, ip }: Stream): void {
+  #warnIfNearLimit({ reader, ip }: Stream): void {
     const { counters, log } = this.#context
     const bytes = reader?.sealedLength ?? 0
     if (bytes === 0) return
@@ -488,7 +488,7 @@ export class TcpStreams {
    */
   #finish(stream: Stream): void {
     this.#environment.end(stream.id)
-    ended(stream, 'ours')
+    recordEnd(stream, 'ours')
   }
 }
 

@@ -4,7 +4,7 @@ import type { LocalNode } from '../../mail/local-node.ts'
 import { formatAddress, formatIp } from '../../wire/address.ts'
 import { STATE } from '../../wire/message-types.ts'
 import type { Claim } from '../../wire/messages/claim.ts'
-import { isAtAddress, isSameEntry, portOf } from './claim-checks.ts'
+import { isAtAddress, isSameEntry, portOf } from './claim-validation.ts'
 import type { MemberTable } from './member-table.ts'
 import { NODE_STATE } from './protocol-rules.ts'
 

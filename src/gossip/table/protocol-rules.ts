@@ -12,7 +12,7 @@
  * `membership.ts` applies these rules, and `corrections.ts` uses them to respond to outdated
  * messages. A suspicion of this node counts if it would count for another member, so the `suspect`
  * rule also decides what is refuted. The simulator checks every table against them in
- * `simulator/checks/member-table.ts`.
+ * `simulator/invariants/member-table.ts`.
  */
 
 /**

@@ -54,7 +54,7 @@ export class VersionSets {
   }
 
   /** Counts a member that changes its state. */
-  moved(number: number, from: number, to: number): void {
+  onMoved(number: number, from: number, to: number): void {
     const set = this.#sets[number]
     set.nodes += Number(to !== NODE_STATE.forgotten) - Number(from !== NODE_STATE.forgotten)
     set.alive += Number(to === NODE_STATE.alive) - Number(from === NODE_STATE.alive)

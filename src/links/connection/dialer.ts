@@ -73,7 +73,7 @@ export class Dialer {
   }
 
   /** The link is open or closed. */
-  finished(link: Link): void {
+  onFinished(link: Link): void {
     this.#queued.delete(link)
     if (this.#active.delete(link)) this.#advance()
   }

@@ -56,7 +56,7 @@ export class Doubts {
     const isUnfinished = origin.owesGoodbye && link.isNewest && link.supports('completeness')
     // A sender that has left may have written its first messages to a dead connection, so an
     // abandoned link raises a doubt too.
-    if (isUnfinished || (link.abandonCheck.isAbandoned && link.hasSenderLeft && !link.isReplaced))
+    if (isUnfinished || (link.abandonMonitor.isAbandoned && link.hasSenderLeft && !link.isReplaced))
       this.#raise(link, false)
     if (link.wasHeard) this.#heard.add(origin)
     // A sender cannot say goodbye on a link that has not opened.

@@ -8,7 +8,6 @@ import { DeadlineReader } from '../frames/deadline.ts'
 import { allocatorFor } from '../frames/frame-memory.ts'
 import { NO_HELLO } from '../frames/hello.ts'
 import {
-  encodeChecked,
   FRAME,
   type Frame,
   frameOf,
@@ -16,8 +15,9 @@ import {
   MAX_ERROR_LENGTH,
   MAX_PART_BYTES,
   NULL_RESPONSE,
+  validateAndEncode,
 } from '../frames/protocol.ts'
-import { AbandonCheck } from './abandon-check.ts'
+import { AbandonMonitor } from './abandon-monitor.ts'
 import type { Call, Caller, Origin } from './call.ts'
 import type { Inbox } from './inbox.ts'
 import { Responses } from './responses.ts'
@@ -68,7 +68,7 @@ export class InboundLink extends Link implements Caller {
   wasAlive = false
   /** Set when the sender's member has left. Cleared when bytes arrive while that member is alive again. */
   hasSenderLeft = false
-  readonly abandonCheck = new AbandonCheck({
+  readonly abandonMonitor = new AbandonMonitor({
     unreadBytes: () => this.window.sent - this.window.confirmed,
     challenge: () => this.send(FRAME.sync),
   })
@@ -133,7 +133,7 @@ export class InboundLink extends Link implements Caller {
 
   override get restTicks(): number {
     if (this.state !== 'open' || this.isExpired || this.hasSenderLeft || this.responses.bytes > 0) return 0
-    return Math.min(super.restTicks, this.abandonCheck.restTicks(this.silentTicks))
+    return Math.min(super.restTicks, this.abandonMonitor.restTicks(this.silentTicks))
   }
 
   /** Whether closing it now could lose a message or a response. */
@@ -196,8 +196,15 @@ export class InboundLink extends Link implements Caller {
     if (call.isAborted || this.isClosed) return 0
     const { number, topic } = call.frame
     const allocate = allocatorFor(this.context.memory)
-    const mark = value === null ? NULL_RESPONSE : ''
-    const frame = encodeChecked('response', allocate, FRAME.response, number, mark, value ?? undefined)
+    const nullFlag = value === null ? NULL_RESPONSE : ''
+    const frame = validateAndEncode(
+      'response',
+      allocate,
+      FRAME.response,
+      number,
+      nullFlag,
+      value ?? undefined,
+    )
     if (this.context.memory.responses.isFull) this.#events.onResponsesFull(this)
     this.responses.add(new Outgoing(frame, topic), this.wasHeard)
     this.context.beforeResponse(this.origin.name)
@@ -252,7 +259,7 @@ export class InboundLink extends Link implements Caller {
   override consume(chunk: Uint8Array): void {
     // Bytes from a member that is alive again: the sender is its new process, or has refuted a forced leave.
     this.hasSenderLeft &&= this.context.environment.member(this.origin.name)?.status !== 'alive'
-    this.abandonCheck.onBytes()
+    this.abandonMonitor.onBytes()
     super.consume(chunk)
   }
 
@@ -264,8 +271,8 @@ export class InboundLink extends Link implements Caller {
     this.showProgress()
     if (this.#keepAlives > 1) this.sendKeepAlive()
     this.#keepAlives = 0
-    if (this.hasReceivedFrame) this.abandonCheck.tick(this.silentTicks, this.hasSenderLeft)
-    if (this.abandonCheck.isAbandoned) return this.close('the sender has abandoned the link')
+    if (this.hasReceivedFrame) this.abandonMonitor.tick(this.silentTicks, this.hasSenderLeft)
+    if (this.abandonMonitor.isAbandoned) return this.close('the sender has abandoned the link')
     if (!this.isExpired || this.requests.size > 0) return
     this.sync()
     // Wait at least one tick, so that the last credit and failure frames are sent.
@@ -324,7 +331,7 @@ export class InboundLink extends Link implements Caller {
         return this.#events.onConfirmed(this, frame.number)
       case FRAME.watch:
         this.#events.onWatch(this)
-        this.announcer?.check(frame.number)
+        this.announcer?.onSync(frame.number)
         return this.flushSoon()
     }
   }

@@ -3,7 +3,7 @@
  * the topic. One that falls too far behind ends with SubscriptionOverflow instead.
  */
 import { SubscriptionOverflow } from '../../errors/errors.ts'
-import { assertKnownOptions, assertSignal, bufferCapacity } from '../../options/checks.ts'
+import { assertKnownOptions, assertSignal, bufferCapacity } from '../../options/validation.ts'
 import { AsyncQueue } from '../../util/async-queue.ts'
 import type { LinkContext } from '../context.ts'
 import type { Message, Messages, MessagesOptions, Subscription } from '../types.ts'

@@ -145,8 +145,8 @@ export class Receiver implements InboundEvents {
     this.#doubts.conclude(() => true)
   }
 
-  membersChanged(): void {
-    for (const link of this.links) this.#checkSender(link)
+  onMembersChanged(): void {
+    for (const link of this.links) this.#updateSender(link)
     this.#doubts.conclude(({ name }) => this.#context.environment.member(name)?.status === 'failed')
   }
 
@@ -210,7 +210,7 @@ export class Receiver implements InboundEvents {
     if (link.origin.links.size === 1) return
     // A sender that dials again may have given up its other links.
     for (const other of this.#relayed.values())
-      if (other.origin === link.origin && other !== link) other.abandonCheck.onRedialled()
+      if (other.origin === link.origin && other !== link) other.abandonMonitor.onRedialled()
   }
 
   onAccounted({ origin }: InboundLink): void {
@@ -299,12 +299,12 @@ export class Receiver implements InboundEvents {
     origin.links.add(link)
     this.#doubts.onAccepted(origin)
     this.#handshakes.add(link)
-    this.#checkSender(link)
+    this.#updateSender(link)
     return link
   }
 
   /** A member that is listed as failed may dial again before this one has learned of its return. */
-  #checkSender(link: InboundLink): void {
+  #updateSender(link: InboundLink): void {
     const status = this.#context.environment.member(link.origin.name)?.status ?? 'failed'
     if (status === 'alive') link.wasAlive = true
     else if (status === 'left') link.hasSenderLeft = true

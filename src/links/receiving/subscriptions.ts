@@ -2,11 +2,18 @@
 
 import { InvalidArgument } from '../../errors/errors.ts'
 import { BORROWS_PAYLOADS } from '../../mail/payload.ts'
-import { assertKnownOptions, assertSignal } from '../../options/checks.ts'
+import { assertKnownOptions, assertSignal } from '../../options/validation.ts'
 import { onAbort } from '../../util/abort-signals.ts'
 import { BoundedSet } from '../../util/bounded-map.ts'
 import type { LinkContext, NewTopic } from '../context.ts'
-import { checkTopic, encodeName, FRAME, type Frame, MAX_PEER_TOPICS, MAX_TOPICS } from '../frames/protocol.ts'
+import {
+  encodeName,
+  FRAME,
+  type Frame,
+  MAX_PEER_TOPICS,
+  MAX_TOPICS,
+  validateTopic,
+} from '../frames/protocol.ts'
 import { echoedSerial, FIRST_SERIAL } from '../frames/serial-numbers.ts'
 import type { MessageHandler, SubjectFilter, SubscribeOptions, Subscription } from '../types.ts'
 import type { Subscriber } from './call.ts'
@@ -110,14 +117,14 @@ export class Subscriptions implements HandlerTable {
   }
 
   add(name: string, handler: MessageHandler, options: SubscribeOptions = {}): Subscription {
-    checkTopic('subscribe', name)
+    validateTopic('subscribe', name)
     if (typeof handler !== 'function') throw new InvalidArgument('subscribe: the handler must be a function')
     assertKnownOptions('subscribe', options, ['signal', 'concurrency', 'subject', 'prefix'])
     const { signal, concurrency = Number.POSITIVE_INFINITY } = options
     if (concurrency !== Number.POSITIVE_INFINITY && !(Number.isInteger(concurrency) && concurrency >= 1))
       throw new InvalidArgument('subscribe: concurrency must be an integer of at least 1, or Infinity')
     assertSignal('subscribe', signal)
-    const { subject, prefix } = checkFilter('subscribe', options)
+    const { subject, prefix } = validateFilter('subscribe', options)
     if (signal?.aborted) return subscriptionOf(Promise.resolve(), () => undefined)
     const settings = {
       subject,
@@ -141,9 +148,9 @@ export class Subscriptions implements HandlerTable {
 
   /** Subscribes an iterator, which gets no requests. */
   addIterator(name: string, handler: MessageHandler, filter: SubjectFilter): Subscription {
-    checkTopic('messages', name)
+    validateTopic('messages', name)
     const settings = { concurrency: Number.POSITIVE_INFINITY, hasOwnQueue: false, isIterator: true }
-    return this.#add('messages', name, handler, { ...checkFilter('messages', filter), ...settings })
+    return this.#add('messages', name, handler, { ...validateFilter('messages', filter), ...settings })
   }
 
   /** The topics after an `order` that the sender of these links has asked for, but has not confirmed. */
@@ -334,7 +341,7 @@ export class Subscriptions implements HandlerTable {
   }
 }
 
-function checkFilter(call: string, { subject, prefix }: SubjectFilter): Selection {
+function validateFilter(call: string, { subject, prefix }: SubjectFilter): Selection {
   if (subject !== undefined && prefix !== undefined)
     throw new InvalidArgument(`${call}: give a subject or a prefix, not both`)
   if (subject !== undefined) encodeName(call, 'subject', subject)

@@ -26,7 +26,7 @@ export class TopicAnnouncer {
    * predates this link or was removed before it was sent.
    */
   #hidesTopic = true
-  #check = 0
+  #sync = 0
 
   constructor(topics: Topics, version: number) {
     this.#topics = topics
@@ -58,8 +58,8 @@ export class TopicAnnouncer {
     this.#version = version
   }
 
-  check(number: number): void {
-    this.#check = number
+  onSync(number: number): void {
+    this.#sync = number
   }
 
   reportOverdue(): void {
@@ -77,11 +77,11 @@ export class TopicAnnouncer {
     // These frames come last, since they refer to all subscriptions that were sent before them.
     if (this.#version !== undefined) batch.addControl(FRAME.topics, serialOnWire(this.#version))
     if (this.#isOverdue) batch.addControl(FRAME.overdue, this.#hidesTopic ? 0 : 1)
-    if (this.#check > 0) batch.addControl(FRAME.checked, this.#check)
+    if (this.#sync > 0) batch.addControl(FRAME.checked, this.#sync)
     if (this.#isOverdue) this.#overdueFrames += 1
     this.#version = undefined
     this.#isOverdue = this.#hidesTopic = false
-    this.#check = 0
+    this.#sync = 0
   }
 
   /** Returns whether all of them have fitted. */

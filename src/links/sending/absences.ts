@@ -11,7 +11,7 @@ import { type Audience, EVERYONE } from './audience.ts'
 const MAX_AUDIENCES = 1_024
 
 /** What a failed member needs when it returns. It outlasts the member's `Destination`. */
-export interface GapMark {
+export interface GapRecord {
   readonly hasGap: boolean
   /** The process that the last link has reached, or 0. */
   readonly processId: number
@@ -19,8 +19,8 @@ export interface GapMark {
   readonly lostAt: number
 }
 
-interface Absence extends GapMark {
-  /** The number of the last broadcast that the mark covers. */
+interface Absence extends GapRecord {
+  /** The number of the last broadcast that the record covers. */
   readonly through: number
 }
 
@@ -54,25 +54,25 @@ export class Absences {
     this.#lastToEveryone = Math.max(this.#lastToEveryone, oldest.last)
   }
 
-  /** Starts tracking a failed member. `mark` is set if it was already failed and has only changed. */
-  begin(name: string, mark: GapMark | undefined): void {
-    if (this.#broadcasts > 0 || mark !== undefined)
-      this.#byName.set(name, { ...(mark ?? SINCE_START), through: this.#broadcasts })
+  /** Starts tracking a failed member. `gap` is set if it was already failed and has only changed. */
+  begin(name: string, gap: GapRecord | undefined): void {
+    if (this.#broadcasts > 0 || gap !== undefined)
+      this.#byName.set(name, { ...(gap ?? SINCE_START), through: this.#broadcasts })
   }
 
   /** Keeps what remains of the destination of a failed member. */
-  keep(name: string, mark: GapMark): void {
+  keep(name: string, gap: GapRecord): void {
     const known = this.#byName.get(name) ?? SINCE_START
     this.#byName.set(name, {
-      hasGap: known.hasGap || mark.hasGap,
-      processId: mark.processId || known.processId,
-      lostAt: Math.max(known.lostAt, mark.lostAt),
+      hasGap: known.hasGap || gap.hasGap,
+      processId: gap.processId || known.processId,
+      lostAt: Math.max(known.lostAt, gap.lostAt),
       through: known.through,
     })
   }
 
   /** A failed member has changed. `member` is how it was listed until now. */
-  end(member: Member): GapMark {
+  end(member: Member): GapRecord {
     const { hasGap, processId, lostAt, through } = this.#byName.get(member.name) ?? SINCE_START
     this.#byName.delete(member.name)
     return { hasGap: hasGap || this.#wasIncluded(member, through), processId, lostAt }

@@ -5,7 +5,7 @@ import type { Dialer } from '../connection/dialer.ts'
 import type { Outgoing } from '../connection/outbox.ts'
 import type { LinkContext, NewTopic } from '../context.ts'
 import { KEEP_ALIVE_TICKS, supportsLinks } from '../frames/protocol.ts'
-import type { GapMark } from './absences.ts'
+import type { GapRecord } from './absences.ts'
 import { Peer, type PeerGroup, type Publication } from './peer.ts'
 import { Processes } from './processes.ts'
 import type { Request } from './request.ts'
@@ -14,7 +14,7 @@ import type { Request } from './request.ts'
 const HOLD_MS = 1_000
 /** Links that were not used for 5 minutes are closed. */
 const IDLE_TICKS = 600
-/** The ledgers of a failed member are kept for a minute. Then only a `GapMark` remains. */
+/** The ledgers of a failed member are kept for a minute. Then only a `GapRecord` remains. */
 const FAILED_TICKS = 120
 
 export class Destination implements PeerGroup {
@@ -67,7 +67,7 @@ export class Destination implements PeerGroup {
     return this.#listed?.status === 'failed'
   }
 
-  /** Whether nothing is lost by forgetting it, except the `gapMark` of a failed member. */
+  /** Whether nothing is lost by forgetting it, except the `gapRecord` of a failed member. */
   get isDisposable(): boolean {
     if (this.isHolding || this.#processes.staged !== undefined) return false
     if (this.hasFailed) return this.#idleTicks > FAILED_TICKS
@@ -80,7 +80,7 @@ export class Destination implements PeerGroup {
     return this.#idleTicks > IDLE_TICKS && this.peers.every(isDone)
   }
 
-  get gapMark(): GapMark {
+  get gapRecord(): GapRecord {
     const { peers } = this
     return {
       // Skipped topics count as a gap, since no link remains to confirm that they had no subscription.
@@ -91,7 +91,7 @@ export class Destination implements PeerGroup {
   }
 
   /** The member is no longer failed, and has missed messages. */
-  onReturned({ processId }: GapMark): void {
+  onReturned({ processId }: GapRecord): void {
     this.#idleTicks = 0
     this.#hasFreshMessage = true
     for (const peer of this.peers) {

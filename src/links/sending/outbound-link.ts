@@ -128,9 +128,9 @@ export class OutboundLink extends Link implements Carrier {
   }
 
   /** Asks whether subscriptions are on their way. The reply also shows that the connection works. */
-  checkTopics(): void {
+  syncTopics(): void {
     const { skipped } = this.#owner.ledger
-    if (!skipped.isEmpty && this.supports('completeness')) this.send(FRAME.watch, skipped.startCheck())
+    if (!skipped.isEmpty && this.supports('completeness')) this.send(FRAME.watch, skipped.startSync())
     this.ping()
   }
 
@@ -161,10 +161,10 @@ export class OutboundLink extends Link implements Carrier {
     return this.window.confirmed >= this.#goodbyeThrough
   }
 
-  /** Returns a function that tells whether the peer has read all that was sent or checked until now. */
+  /** Returns a function that tells whether the peer has read all that was sent or synced until now. */
   checkpoint(): () => boolean {
     const through = this.window.sent + 1
-    this.checkTopics()
+    this.syncTopics()
     return () => this.window.confirmed >= through
   }
 
@@ -243,7 +243,7 @@ export class OutboundLink extends Link implements Carrier {
         for (const removed of this.#topics.onVersion(number)) this.context.topicsChanged(removed)
         return this.#onTopics()
       case FRAME.checked:
-        return skipped.onChecked(number)
+        return skipped.onSynced(number)
       case FRAME.throttle:
         if (!outbox.throttle(topic, number)) return this.onViolation('the peer throttles too many topics')
         return this.flushSoon()

@@ -25,7 +25,7 @@ import {
 } from './peer-state.ts'
 import type { PeerTopics } from './peer-topics.ts'
 import { Request, removeRequests } from './request.ts'
-import { SilenceCheck } from './silence-check.ts'
+import { SilenceMonitor } from './silence-monitor.ts'
 
 /** After a direct connection could not be opened, new links ask for none for 10 minutes. */
 const DIRECT_RETRY_MS = 600_000
@@ -76,7 +76,7 @@ export class Peer implements LinkOwner {
   readonly #context: LinkContext
   readonly #group: PeerGroup
   readonly #dialer: Dialer
-  readonly #silence: SilenceCheck
+  readonly #silence: SilenceMonitor
   #state = IDLE
   #isListed = true
   /** Links that only wait for responses. */
@@ -94,13 +94,13 @@ export class Peer implements LinkOwner {
     this.receiverId = this.processId = receiverId
     this.#needsTopics = receiverId !== SOLE_PROCESS
     this.ledger = new Ledger(context)
-    this.#silence = new SilenceCheck(context, {
+    this.#silence = new SilenceMonitor(context, {
       dial: (link) => {
         const { member } = group
         if (member !== undefined)
           dialer.dial({ link, member, process: receiverId, onGreeting: () => undefined })
       },
-      finished: (link) => dialer.finished(link),
+      finished: (link) => dialer.onFinished(link),
     })
   }
 
@@ -150,9 +150,9 @@ export class Peer implements LinkOwner {
   /** Whether the receiver has confirmed all messages, and that it has no subscription to those that were skipped. */
   get isSettled(): boolean {
     const { ledger } = this
-    // A process of 0.4 answers no check.
-    const isChecked = ledger.skipped.isEmpty || (this.isOpen && !this.link?.supports('completeness'))
-    return isChecked && ledger.isConfirmed
+    // A process of 0.4 answers no sync.
+    const isSynced = ledger.skipped.isEmpty || (this.isOpen && !this.link?.supports('completeness'))
+    return isSynced && ledger.isConfirmed
   }
 
   /** Queues a message if the peer subscribes to its topic, or might. */
@@ -230,7 +230,7 @@ export class Peer implements LinkOwner {
   askToConfirm(): void {
     const { link } = this
     if (this.isOpen && this.ledger.needsOnlyGoodbye) link?.sayGoodbyeEarly()
-    if (this.isOpen && link?.supports('completeness') && this.ledger.skipped.isUnchecked) link.checkTopics()
+    if (this.isOpen && link?.supports('completeness') && this.ledger.skipped.needsSync) link.syncTopics()
     else link?.sync()
   }
 
@@ -283,7 +283,7 @@ export class Peer implements LinkOwner {
     if (name === 'dialling') return
     const verdict = this.#silence.tick(link)
     if (verdict === 'dead') link.close('the connection has died')
-    else if (verdict === 'unproven') link.checkTopics()
+    else if (verdict === 'unproven') link.syncTopics()
   }
 
   /** Queues the messages of another process of the member, since this one was not known in time. */
@@ -327,7 +327,7 @@ export class Peer implements LinkOwner {
     this.ledger.onLinkOpen(this.processId !== SOLE_PROCESS && this.processId !== link.hello.process)
     link.flushSoon()
     if (this.receiverId === SOLE_PROCESS) this.#onProcess(link)
-    this.#dialer.finished(link)
+    this.#dialer.onFinished(link)
     this.#group.onOutcome()
   }
 
@@ -473,7 +473,7 @@ export class Peer implements LinkOwner {
 
   #stopSending(link: OutboundLink, isLast: boolean): void {
     this.#state = { name: 'retiring', link, isLast }
-    if (!this.ledger.skipped.isEmpty) link.checkTopics()
+    if (!this.ledger.skipped.isEmpty) link.syncTopics()
     link.sync()
     this.onProgress(link)
   }
@@ -494,7 +494,7 @@ export class Peer implements LinkOwner {
     this.#state = next
     this.#silence.reset()
     this.ledger.onLinkEnded()
-    if (link !== undefined) this.#dialer.finished(link)
+    if (link !== undefined) this.#dialer.onFinished(link)
   }
 }
 

@@ -1,7 +1,7 @@
 /** `subscribers()`: which processes subscribe to a topic, and when that changes. */
 import type { Member } from '../../mail/member.ts'
 import type { LinkContext } from '../context.ts'
-import { checkTopic, supportsLinks } from '../frames/protocol.ts'
+import { supportsLinks, validateTopic } from '../frames/protocol.ts'
 import type { Subscriber, Subscribers } from '../types.ts'
 import type { Destination } from './destination.ts'
 
@@ -75,7 +75,7 @@ export class SubscriberLists {
 
   list(topic: string, query: MemberQuery): Promise<Subscribers> {
     return new Promise((resolve, reject) => {
-      checkTopic('subscribers', topic)
+      validateTopic('subscribers', topic)
       const deadline = this.#context.environment.now() + TOPICS_TIMEOUT_MS
       const call = { topic, query, deadline, resolve, reject }
       if (!this.#settle(call)) this.#pending.add(call)

@@ -83,18 +83,18 @@ export class SimulatedApplication {
   }
 
   receive(delivery: EventDelivery | MirrorUpdate, at: number): void {
-    if (delivery.type === 'mirror') this.#mirror(delivery, at)
-    else this.#events(delivery, at)
+    if (delivery.type === 'mirror') this.#onMirror(delivery, at)
+    else this.#onEvents(delivery, at)
   }
 
-  #mirror({ bytes }: MirrorUpdate, at: number): void {
+  #onMirror({ bytes }: MirrorUpdate, at: number): void {
     for (const reader = new EventReader(bytes); !reader.atEnd; reader.next()) {
       this.#update(reader)
       this.#report(reader, quietKind(reader), at)
     }
   }
 
-  #events(delivery: EventDelivery, at: number): void {
+  #onEvents(delivery: EventDelivery, at: number): void {
     const { buffers } = delivery
     buffers.forEach((buffer, index) => {
       const events = eventsIn(delivery, index)

@@ -13,7 +13,7 @@ import { deferred } from '../../util/deferred.ts'
 import { parseDuration } from '../../util/durations.ts'
 import type { Optional } from '../../util/optional.ts'
 import { SeededRandom } from '../../util/random.ts'
-import { InvariantBroken } from '../checks/events.ts'
+import { InvariantBroken } from '../invariants/events.ts'
 import { CALM, type Cut, type Weather } from '../network.ts'
 import { SimulatedMainThread } from '../node/main-thread.ts'
 import { VirtualTimers } from '../node/virtual-timers.ts'
@@ -134,9 +134,9 @@ export class Simulation {
     this.#world = new World({
       seed,
       weather: weatherOf(weather),
-      ...(options.isLight && { handling: 'pass', applications: 'light', checksTables: false }),
+      ...(options.isLight && { handling: 'pass', applications: 'light', verifiesTables: false }),
       keep: (transition) => {
-        this.#timeline.seen(transition)
+        this.#timeline.addTransition(transition)
         return false
       },
     })

@@ -36,7 +36,7 @@ export class Timeline {
   }
 
   /** Adds a transition that a member saw. */
-  seen({ at, observer, kind, name }: Transition): void {
+  addTransition({ at, observer, kind, name }: Transition): void {
     const verb = EVENT_VERBS[kind]
     if (verb === undefined || observer === name) return
     const text = `${name} ${verb}`

@@ -3,7 +3,7 @@
  * the catalog to the desired state.
  */
 import { InvalidArgument } from '../../errors/errors.ts'
-import { texts } from '../../options/checks.ts'
+import { texts } from '../../options/validation.ts'
 import { listAt, textAt, valueAt } from '../lead/requests.ts'
 
 /** A service that this process offers. */

@@ -1,7 +1,7 @@
 /** The options that make a member a node of a Consul datacenter, as Consul's client agents are. */
 import { InvalidOption } from '../../errors/errors.ts'
-import { assertKnownOptions, texts } from '../../options/checks.ts'
 import { type ClusterOptions, CONSUL_PORT, WITHOUT_LINKS } from '../../options/options.ts'
+import { assertKnownOptions, texts } from '../../options/validation.ts'
 import { VERSION } from '../../util/version.ts'
 import { admissionModule } from './admission-module.ts'
 
@@ -50,7 +50,7 @@ export function consulPoolOptions(
     // Newer servers register no node without a version.
     build: `${VERSION}:folkmoot`,
   }
-  if (forgetAfter !== undefined) fixedTags.rc_tm = `${checkedTime(forgetAfter)}ms`
+  if (forgetAfter !== undefined) fixedTags.rc_tm = `${validateForgetAfter(forgetAfter)}ms`
   const taken = Object.keys(tags).find((tag) => Object.hasOwn(fixedTags, tag) || tag === 'rc_tm')
   if (taken !== undefined)
     throw new InvalidOption(`tags.${taken}`, tags[taken], 'omitted: Consul reads this tag')
@@ -87,7 +87,7 @@ function datacenterOf(datacenter: unknown): string {
   throw new InvalidOption('datacenter', datacenter, 'the name of a Consul datacenter, such as dc1')
 }
 
-function checkedTime(forgetAfter: unknown): number {
+function validateForgetAfter(forgetAfter: unknown): number {
   const isFit =
     typeof forgetAfter === 'number' &&
     Number.isInteger(forgetAfter) &&

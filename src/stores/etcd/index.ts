@@ -2,8 +2,8 @@
  * `folkmoot/etcd`: members that find each other through etcd, and work that only one process does.
  */
 import { InvalidOption } from '../../errors/errors.ts'
-import { assertKnownOptions } from '../../options/checks.ts'
 import type { Logger } from '../../options/options.ts'
+import { assertKnownOptions } from '../../options/validation.ts'
 import type { Certificates } from '../lead/http-client.ts'
 import { storeLogger } from '../lead/store-log.ts'
 import { EtcdClient } from './etcd-client.ts'

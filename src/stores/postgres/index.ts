@@ -1,7 +1,7 @@
 /** `folkmoot/postgres`: work that only one process does, through the application's `pg` pool. */
 import { InvalidArgument, InvalidOption } from '../../errors/errors.ts'
-import { assertKnownOptions } from '../../options/checks.ts'
 import type { Logger } from '../../options/options.ts'
+import { assertKnownOptions } from '../../options/validation.ts'
 import { storeLogger } from '../lead/store-log.ts'
 import { Database } from './database.ts'
 import { LeaseTable } from './lease-table.ts'

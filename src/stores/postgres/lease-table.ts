@@ -109,7 +109,7 @@ export class LeaseTable {
     const text = `SELECT place::text, NULL AS namesake FROM asked JOIN ${this.name} ON name = job AND NOT ${IS_FREE}
       UNION ALL SELECT NULL, namesake FROM ${NAMESAKES}`
     const rows = await this.#ask('the lock', leases, text, this.#name.namesakeValues, signal)
-    this.#name.checkNamesakes(rows)
+    this.#name.warnOfNamesakes(rows)
     return byPlace(leases, rows).map((row) => row === undefined)
   }
 
@@ -156,7 +156,7 @@ export class LeaseTable {
         WHERE place NOT IN (TABLE updated)
       UNION ALL SELECT NULL, namesake, NULL FROM ${NAMESAKES}`
     const rows = await this.#ask(purpose, leases, text, this.#name.namesakeValues)
-    this.#name.checkNamesakes(rows)
+    this.#name.warnOfNamesakes(rows)
     return byPlace(leases, rows).map((row) =>
       row === undefined ? 'missing' : textAt(row, 'outcome') === 'updated' ? 'updated' : 'locked',
     )

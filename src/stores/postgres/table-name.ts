@@ -64,7 +64,7 @@ export class TableName {
   }
 
   /** Warns once if any of these rows is from `NAMESAKES`. */
-  checkNamesakes(rows: readonly unknown[]): void {
+  warnOfNamesakes(rows: readonly unknown[]): void {
     const schemas = rows.map((row) => textAt(row, 'namesake')).filter((schema) => schema !== '')
     if (schemas.length === 0 || !this.#looksForNamesakes) return
     this.#looksForNamesakes = false

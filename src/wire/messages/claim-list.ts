@@ -46,7 +46,7 @@ export class ClaimList {
     numbers[at + 8] = claim.metaEnd
     numbers[at + 9] = claim.versionsStart
     numbers[at + 10] = claim.versionsEnd
-    numbers[at + 11] = claim.markAt
+    numbers[at + 11] = claim.stampAt
     if (claim.bytes !== this.#bytes) this.#copies.set(this.#length, claim.bytes)
     this.#length += 1
     this.recordBytes +=
@@ -74,7 +74,7 @@ export class ClaimList {
     claim.metaEnd = numbers[at + 8]
     claim.versionsStart = numbers[at + 9]
     claim.versionsEnd = numbers[at + 10]
-    claim.markAt = numbers[at + 11]
+    claim.stampAt = numbers[at + 11]
     claim.isEntry = true
   }
 }

@@ -7,7 +7,7 @@ import { MESSAGE } from '../message-types.ts'
 import { Malformed, type Reader, readMessage } from '../msgpack/reader.ts'
 import type { Writer } from '../msgpack/writer.ts'
 import { indexesOf, keysOf, MEMBERLIST, PUSH_PULL_HEADER, PUSH_PULL_NODE, recordReader } from './fields.ts'
-import { type ProcessMark, skipMark, writeMark } from './process-mark.ts'
+import { type ProcessStamp, skipStamp, writeStamp } from './process-stamp.ts'
 
 const U8 = 0xff
 const U16 = 0xffff
@@ -51,8 +51,8 @@ export class Claim {
   metaNil = true
   versionsStart = 0
   versionsEnd = 0
-  /** The offset of the process mark; 0 without one. */
-  markAt = 0
+  /** The offset of the process stamp; 0 without one. */
+  stampAt = 0
   /** Whether this is a member of a push/pull. */
   isEntry = false
 
@@ -69,7 +69,7 @@ export class Claim {
     this.metaStart = this.metaEnd = 0
     this.metaNil = true
     this.versionsStart = this.versionsEnd = 0
-    this.markAt = 0
+    this.stampAt = 0
     this.isEntry = false
   }
 }
@@ -113,7 +113,7 @@ function aliveFields(claim: Claim, reader: Reader): void {
     else if (field === ALIVE_FIELD.Meta) meta(claim, reader)
     else if (field === ALIVE_FIELD.Node) node(claim, reader)
     else if (field === ALIVE_FIELD.Port) claim.port = reader.uint(U16)
-    else if (field === ALIVE_FIELD.P) claim.markAt = skipMark(reader)
+    else if (field === ALIVE_FIELD.P) claim.stampAt = skipStamp(reader)
     else versions(claim, reader)
   }
 }
@@ -138,7 +138,7 @@ function nodeFields(claim: Claim, reader: Reader): void {
     else if (field === NODE_FIELD.Name) node(claim, reader)
     else if (field === NODE_FIELD.Port) claim.port = reader.uint(U16)
     else if (field === NODE_FIELD.State) claim.state = Number(reader.int64())
-    else if (field === NODE_FIELD.P) claim.markAt = skipMark(reader)
+    else if (field === NODE_FIELD.P) claim.stampAt = skipStamp(reader)
     else versions(claim, reader)
   }
 }
@@ -209,7 +209,7 @@ export interface AliveFields {
   meta: Uint8Array | null
   /** Minimum, maximum and current version: of memberlist's protocol, then of Serf's. */
   versions: Uint8Array
-  mark?: ProcessMark | undefined
+  stamp?: ProcessStamp | undefined
 }
 
 const { Addr, Incarnation, Meta, Node, P, Port, Vsn } = keysOf(MEMBERLIST.alive)
@@ -220,7 +220,7 @@ const { Join, Nodes, UserStateLen } = keysOf(PUSH_PULL_HEADER)
 /** Writes an alive message with its type byte. */
 export function writeAlive(writer: Writer, fields: AliveFields): void {
   writer.byte(MESSAGE.alive)
-  writer.map(fields.mark === undefined ? 6 : 7)
+  writer.map(fields.stamp === undefined ? 6 : 7)
   writeCommon(writer, fields)
   writer.key(Node)
   writer.raw(fields.name)
@@ -228,7 +228,7 @@ export function writeAlive(writer: Writer, fields: AliveFields): void {
   writer.uint(fields.port)
   writer.key(Vsn)
   writer.raw(fields.versions)
-  writeAnyMark(writer, fields.mark)
+  writeAnyStamp(writer, fields.stamp)
 }
 
 /** The evidence that a process has exited, and the name of a witness (empty for none). */
@@ -277,7 +277,7 @@ export function writePushPullHeader(
 
 /** Writes one member of a push/pull. */
 export function writePushPullNode(writer: Writer, fields: AliveFields & { state: number }): void {
-  writer.map(fields.mark === undefined ? 7 : 8)
+  writer.map(fields.stamp === undefined ? 7 : 8)
   writeCommon(writer, fields)
   writer.key(Name)
   writer.raw(fields.name)
@@ -287,7 +287,7 @@ export function writePushPullNode(writer: Writer, fields: AliveFields & { state:
   writer.uint(fields.state)
   writer.key(Vsn)
   writer.raw(fields.versions)
-  writeAnyMark(writer, fields.mark)
+  writeAnyStamp(writer, fields.stamp)
 }
 
 /**
@@ -297,9 +297,9 @@ export function writePushPullNode(writer: Writer, fields: AliveFields & { state:
 export function writeNodeFromSlab(
   writer: Writer,
   { bytes, address, name, meta, end }: RecordOffsets,
-  numbers: Pick<AliveFields, 'incarnation' | 'port' | 'versions' | 'mark'> & { state: number },
+  numbers: Pick<AliveFields, 'incarnation' | 'port' | 'versions' | 'stamp'> & { state: number },
 ): void {
-  writer.map(numbers.mark === undefined ? 7 : 8)
+  writer.map(numbers.stamp === undefined ? 7 : 8)
   writer.key(Addr)
   writer.raw(bytes, address, name)
   writer.key(Incarnation)
@@ -314,13 +314,13 @@ export function writeNodeFromSlab(
   writer.uint(numbers.state)
   writer.key(Vsn)
   writer.raw(numbers.versions)
-  writeAnyMark(writer, numbers.mark)
+  writeAnyStamp(writer, numbers.stamp)
 }
 
-function writeAnyMark(writer: Writer, mark: ProcessMark | undefined): void {
-  if (mark === undefined) return
+function writeAnyStamp(writer: Writer, stamp: ProcessStamp | undefined): void {
+  if (stamp === undefined) return
   writer.key(P)
-  writeMark(writer, mark)
+  writeStamp(writer, stamp)
 }
 
 function writeCommon(writer: Writer, fields: AliveFields): void {

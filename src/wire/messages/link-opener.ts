@@ -10,11 +10,11 @@
  * A member that accepts links advertises this as its lowest Serf protocol. Serf advertises 2, and
  * only compares the number.
  */
-export const LINKS_MARK = 1
+export const LINKS_MIN_PROTOCOL = 1
 
 /** `min` and `max` are the Serf protocols of a member. */
-export function hasLinksMark(min: number, max: number): boolean {
-  return min === LINKS_MARK && max >= 5
+export function advertisesLinks(min: number, max: number): boolean {
+  return min === LINKS_MIN_PROTOCOL && max >= 5
 }
 
 /** The only process of a member that is not shared. */

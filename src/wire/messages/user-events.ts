@@ -6,7 +6,7 @@ import { SERF } from '../message-types.ts'
 import { Malformed, type Reader, readMessage } from '../msgpack/reader.ts'
 import { Writer } from '../msgpack/writer.ts'
 import { indexesOf, keysOf, recordReader, SERF_MESSAGES } from './fields.ts'
-import { markAt, type ProcessMark, skipMark, writeMark } from './process-mark.ts'
+import { type ProcessStamp, skipStamp, stampAt, writeStamp } from './process-stamp.ts'
 
 const EMPTY = new Uint8Array(0)
 const U16 = 0xffff
@@ -15,7 +15,7 @@ const MAX_ADDRESS_BYTES = 16
 
 /** The sender of a join intent. Its address tells it from a rival for its name. */
 export interface JoiningProcess {
-  mark: ProcessMark
+  stamp: ProcessStamp
   address: Uint8Array
   port: number
 }
@@ -28,7 +28,7 @@ export class IntentCursor {
   nodeEnd = 0
   /** Whether the member is removed immediately. Only in leave intents. */
   prune = false
-  /** Only in join intents that have a process mark. */
+  /** Only in join intents that have a process stamp. */
   sender: JoiningProcess | undefined
 
   reset(bytes: Uint8Array, start: number): void {
@@ -80,12 +80,12 @@ function joinFields(intent: IntentCursor, reader: Reader): void {
   for (let field = JOIN.next(reader); field >= 0; field = JOIN.next(reader)) {
     if (field === JOIN_FIELD.LTime) intent.lamportTime = reader.lamport()
     else if (field === JOIN_FIELD.Node) nodeField(intent, reader)
-    else if (field === JOIN_FIELD.P) at = skipMark(reader)
+    else if (field === JOIN_FIELD.P) at = skipStamp(reader)
     else if (field === JOIN_FIELD.Port) port = reader.uint(U16)
     else address = addressField(reader)
   }
-  const mark = markAt(reader.bytes, at)
-  intent.sender = mark && { mark, address, port }
+  const stamp = stampAt(reader.bytes, at)
+  intent.sender = stamp && { stamp, address, port }
 }
 
 /** A copy, since the intent may wait for its alive message. Empty if it is too long for an address. */
@@ -225,7 +225,7 @@ export function writeJoin(
   writer.key(Port)
   writer.uint(sender.port)
   writer.key(P)
-  writeMark(writer, sender.mark)
+  writeStamp(writer, sender.stamp)
 }
 
 function writeIntent(writer: Writer, intent: { lamportTime: number; name: Uint8Array }): void {
@@ -265,7 +265,7 @@ export function writeUserEvent(
 }
 
 /** A copy of an event from `writeUserEvent` with `W` set. Both have memberlist's type byte. */
-export function markAsWaited(message: Uint8Array): Uint8Array {
+export function withWaitedFlag(message: Uint8Array): Uint8Array {
   const writer = new Writer()
   writer.append(message, 0, 2)
   writer.map(8)

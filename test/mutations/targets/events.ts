@@ -47,7 +47,7 @@ export const TARGETS: readonly Target[] = [
   }),
   target('sender-sequence'),
   target('kept-events'),
-  target('newest-seqs', { 'wake: { marks } -> true': 'a value, not a condition' }),
+  target('newest-seqs', { 'wake: { milestones } -> true': 'a value, not a condition' }),
   target('old-events'),
   target('repair-routes', {
     'isRunning: row >= 0 -> true': 'avoids reading outside the table',

@@ -200,8 +200,8 @@ class DeliveryFixture {
 
   #credit(): void {
     for (const mail of this.#toDispatch.splice(0)) {
-      if (mail.type === 'events-handled') this.gate.eventsHandled(mail.seq)
-      else if (mail.type === 'mirror-applied') this.gate.delivery.mirrorApplied(mail.seq)
+      if (mail.type === 'events-handled') this.gate.onEventsHandled(mail.seq)
+      else if (mail.type === 'mirror-applied') this.gate.delivery.onMirrorApplied(mail.seq)
       else this.gate.delivery.allowFolding(mail.isAllowed)
     }
   }
@@ -519,12 +519,12 @@ test('keeps no earlier states once all events are delivered', () => {
     name: utf8('m'),
   })
   mirror.apply(pack.take(), 2)
-  told.caughtUp(1)
+  told.onCaughtUp(1)
   assert.deepEqual(
     told.members().map(({ status }) => status),
     ['alive'],
   )
-  told.caughtUp(2)
+  told.onCaughtUp(2)
   assert.equal(told.isBehind, false)
   assert.deepEqual(
     told.members().map(({ status }) => status),

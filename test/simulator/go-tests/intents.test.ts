@@ -7,7 +7,7 @@ import { test } from 'node:test'
 import { RecentIntents } from '../../../src/gossip/membership/intents.ts'
 import { EventReader } from '../../../src/mail/event-records.ts'
 import { memberOf } from '../../../src/mail/member.ts'
-import { checkOptions } from '../../../src/options/options.ts'
+import { validateOptions } from '../../../src/options/options.ts'
 import { LamportClock } from '../../../src/util/lamport-clock.ts'
 import { decodeTags, encodeTags } from '../../../src/wire/tags.ts'
 import {
@@ -64,7 +64,7 @@ test('TestLamportClock: it counts, and witnesses only what is not behind it', ()
 test('TestDelegate_NodeMeta_Old: at version 2 the meta is the bare role, and reads back as the role', () => {
   assert.deepEqual(encodeTags({ role: 'test', zone: 'a' }, 2), utf8('test'))
   assert.deepEqual({ ...decodeTags(utf8('test')) }, { role: 'test' })
-  assert.throws(() => checkOptions({ protocolVersion: 2, tags: { role: 'x'.repeat(513) } }, 'x'), /512/)
+  assert.throws(() => validateOptions({ protocolVersion: 2, tags: { role: 'x'.repeat(513) } }, 'x'), /512/)
 })
 
 test('TestDelegate_NodeMeta_New: from version 3 on the meta holds all tags, and its size is limited', () => {
@@ -73,9 +73,9 @@ test('TestDelegate_NodeMeta_New: from version 3 on the meta holds all tags, and 
     assert.equal(meta[0], 255)
     assert.deepEqual({ ...decodeTags(meta) }, { role: 'test', zone: 'a' })
   }
-  assert.doesNotThrow(() => checkOptions({ tags: { role: 'x'.repeat(502) } }, 'x'))
+  assert.doesNotThrow(() => validateOptions({ tags: { role: 'x'.repeat(502) } }, 'x'))
   assert.throws(
-    () => checkOptions({ tags: { role: 'x'.repeat(503) } }, 'x'),
+    () => validateOptions({ tags: { role: 'x'.repeat(503) } }, 'x'),
     /at most 512 bytes when encoded, not 513/,
   )
 })

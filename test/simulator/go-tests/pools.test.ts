@@ -7,7 +7,7 @@ import { test } from 'node:test'
 import type { Actor } from '../../../src/mail/actor.ts'
 import type { ToGossip } from '../../../src/mail/mail.ts'
 import { addMessage, eachMessage } from '../../../src/mail/message-batches.ts'
-import { type ClusterOptions, checkOptions } from '../../../src/options/options.ts'
+import { type ClusterOptions, validateOptions } from '../../../src/options/options.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
 import { MESSAGE, SERF } from '../../../src/wire/message-types.ts'
 import { type PendingReply, type SimulatedNode, World } from '../../support/simulated/simulator.ts'
@@ -70,9 +70,9 @@ function forceLeave(node: SimulatedNode, subject: SimulatedNode, afterwards: 'ke
 
 test('TestCreate_badProtocolVersion: versions 2 to 5 are taken, others refused with the range', () => {
   for (const protocolVersion of [2, 3, 4, 5])
-    assert.equal(checkOptions({ protocolVersion }, 'x').protocolVersion, protocolVersion)
+    assert.equal(validateOptions({ protocolVersion }, 'x').protocolVersion, protocolVersion)
   for (const protocolVersion of [1, 6])
-    assert.throws(() => checkOptions({ protocolVersion }, 'x'), /protocolVersion.*from 2 to 5/)
+    assert.throws(() => validateOptions({ protocolVersion }, 'x'), /protocolVersion.*from 2 to 5/)
 })
 
 test('TestSerf_eventsJoin: a newcomer is one join', () => {

@@ -135,7 +135,7 @@ test('counts messages and requests, and emits handler-failed', async (t) => {
 test('looks at its peers when members change, and not for other events', async (t) => {
   const { sim, a } = await scene(t)
   await sim.advance('1m')
-  const { mock } = t.mock.method(Links.prototype, 'membersChanged')
+  const { mock } = t.mock.method(Links.prototype, 'onMembersChanged')
   await sim.settled(a.userEvent('deploy'))
   await sim.advance('2s')
   assert.equal(mock.callCount(), 0)

@@ -7,7 +7,7 @@ import type { Reply } from '../../../src/mail/actor.ts'
 import type { DetectorCommand } from '../../../src/mail/commands.ts'
 import type { ToDetector, ToGossip } from '../../../src/mail/mail.ts'
 import { addMessage, type PeerState } from '../../../src/mail/message-batches.ts'
-import { type ClusterOptions, checkOptions } from '../../../src/options/options.ts'
+import { type ClusterOptions, validateOptions } from '../../../src/options/options.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
 import { Counters } from '../../../src/util/counters.ts'
 import { fillFrom, SeededRandom } from '../../../src/util/random.ts'
@@ -49,7 +49,7 @@ export class LoneDetector {
   now = 0
 
   constructor(options: ClusterOptions = {}, state: 'begun' | 'unbegun' = 'begun', seed = 7) {
-    const settings = checkOptions(
+    const settings = validateOptions(
       {
         nodeName: 'self',
         bind: '10.0.0.99:7946',

@@ -17,7 +17,7 @@ import {
 import type { FileOperation, ToGossip } from '../../../src/mail/mail.ts'
 import { addMessage } from '../../../src/mail/message-batches.ts'
 import { type QueryRecord, readQueryRecord, writeQueryRecord } from '../../../src/mail/query-records.ts'
-import { type ClusterOptions, checkOptions } from '../../../src/options/options.ts'
+import { type ClusterOptions, validateOptions } from '../../../src/options/options.ts'
 import { DEFAULT_REQUEST } from '../../../src/simulator/node/queries.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
 import { SeededRandom } from '../../../src/util/random.ts'
@@ -87,7 +87,7 @@ export class LoneDispatch {
   #lamportTime = 100
 
   constructor(options: ClusterOptions = {}) {
-    const settings = checkOptions({ nodeName: 'self', bind: '127.0.0.1:7946', ...options }, 'self')
+    const settings = validateOptions({ nodeName: 'self', bind: '127.0.0.1:7946', ...options }, 'self')
     this.dispatch = new Dispatch(settings, {
       random: new SeededRandom(1),
       gossip: { send: (mail) => this.toGossip.push(mail), backlog: () => 0 },

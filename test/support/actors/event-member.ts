@@ -8,7 +8,7 @@ import type { ClusterOptions } from '../../../src/options/options.ts'
 import { textOf } from '../../../src/util/bytes.ts'
 import { MESSAGE, SERF } from '../../../src/wire/message-types.ts'
 import {
-  type AgedMark,
+  type AgedMilestone,
   newestEventsOf,
   type RepairRequest,
   type RepairResponse,
@@ -53,7 +53,7 @@ export function answer(given: Partial<RepairResponse>): Uint8Array {
     hasEnded: false,
     events: [],
     poll: 0,
-    marks: [],
+    milestones: [],
     ...given,
   })
 }
@@ -63,11 +63,11 @@ export function newest(from: string, sender: string, number: number, processNumb
   return newestEventsOf(utf8(from), writeNewest([{ source: utf8(sender), processNumber, seq: number }]))
 }
 
-export const marks = (...pairs: [seq: number, ageMs: number][]): AgedMark[] =>
+export const milestones = (...pairs: [seq: number, ageMs: number][]): AgedMilestone[] =>
   pairs.map(([seq, ageMs]) => ({ seq, ageMs }))
 
-export const sequence = (sender: string, told: AgedMark[], processNumber = 7): SequenceSummary => ({
-  ...{ source: utf8(sender), processNumber, marks: told },
+export const sequence = (sender: string, told: AgedMilestone[], processNumber = 7): SequenceSummary => ({
+  ...{ source: utf8(sender), processNumber, milestones: told },
 })
 
 /** An event as a state has it. */

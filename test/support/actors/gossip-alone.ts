@@ -7,7 +7,7 @@ import { EVENT, EventReader, STATUS } from '../../../src/mail/event-records.ts'
 import type { CheckResult, ToDetector, ToDispatch } from '../../../src/mail/mail.ts'
 import { addMessage, addSource, eachOutgoing, readPeerUpdates } from '../../../src/mail/message-batches.ts'
 import type { Vetoes } from '../../../src/options/admission.ts'
-import { type ClusterOptions, checkOptions } from '../../../src/options/options.ts'
+import { type ClusterOptions, validateOptions } from '../../../src/options/options.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
 import { Counters } from '../../../src/util/counters.ts'
 import { fillFrom, SeededRandom } from '../../../src/util/random.ts'
@@ -18,7 +18,7 @@ import { decodePacket, encodeTree } from '../../../src/wire/index.ts'
 import { MESSAGE } from '../../../src/wire/message-types.ts'
 import { writeAlive, writeSuspect } from '../../../src/wire/messages/claim.ts'
 import { readPing, writeAck } from '../../../src/wire/messages/pings.ts'
-import type { ProcessMark } from '../../../src/wire/messages/process-mark.ts'
+import type { ProcessStamp } from '../../../src/wire/messages/process-stamp.ts'
 import {
   type JoiningProcess,
   type Origin,
@@ -52,7 +52,7 @@ export interface AliveFields {
   port?: number
   meta?: Uint8Array
   versions?: Uint8Array
-  mark?: ProcessMark
+  stamp?: ProcessStamp
 }
 
 function written(write: (writer: Writer) => void): Uint8Array {
@@ -70,7 +70,7 @@ export const alive = (words: AliveFields): Uint8Array =>
       port: words.port ?? 7946,
       meta: words.meta ?? new Uint8Array(0),
       versions: words.versions ?? VERSIONS,
-      mark: words.mark,
+      stamp: words.stamp,
     }),
   )
 export const suspect = (name: string, incarnation: number, from: string): Uint8Array =>
@@ -120,7 +120,7 @@ export class LoneGossip {
   constructor(options: ClusterOptions = {}, vetoes?: Vetoes, restored?: RestoredState) {
     // Rounds come at ticks alone, so that a test can tell them apart.
     const defaults = { nodeName: 'self', bind: '127.0.0.1:7946', extraGossipRounds: 0 }
-    const settings = checkOptions({ ...defaults, ...options }, 'self')
+    const settings = validateOptions({ ...defaults, ...options }, 'self')
     this.gossip = new Gossip(settings, {
       random: new SeededRandom(1),
       fillRandom: fillFrom(new SeededRandom(2)),
@@ -170,11 +170,13 @@ export class LoneGossip {
   }
 
   /** Members at these ports acknowledge the datagrams of calls. Returns the ports that were called since the last time. */
-  answerCalls(...ports: number[]): number[] {
-    const calls = this.toDetector.splice(0).flatMap((mail) => (mail.type === 'call' ? mail.calls : []))
+  answerMemberPings(...ports: number[]): number[] {
+    const calls = this.toDetector
+      .splice(0)
+      .flatMap((mail) => (mail.type === 'ping-members' ? mail.targets : []))
     for (const { row, instance, port } of calls)
       if (ports.includes(port))
-        this.gossip.receive({ type: 'call-acked', row, instance, isDirect: true }, this.now)
+        this.gossip.receive({ type: 'member-acked', row, instance, isDirect: true }, this.now)
     this.advance(0)
     return calls.map(({ port }) => port)
   }
@@ -206,7 +208,7 @@ export class LoneGossip {
     this.#receivePacket(ip, messages, false)
   }
 
-  /** Receives these messages in a packet with the mark of a fan-out. */
+  /** Receives these messages in a packet with the fan-out flag. */
   receiveFanOut(...messages: Uint8Array[]): void {
     this.#receivePacket('', messages, true)
   }
@@ -287,7 +289,7 @@ export class LoneGossip {
     const messages = new Set<string>()
     const framing = { compression: true, label: new Uint8Array(0) }
     const packetReader = new PacketReader(framing, new Counters(), (_type, bytes, start, end) => {
-      messages.add(hex(withoutMark(bytes.subarray(start - 1, end))))
+      messages.add(hex(withoutStamp(bytes.subarray(start - 1, end))))
     })
     for (const mail of this.toDetector) {
       if (mail.type === 'send') eachOutgoing(mail.bytes, (message) => packetReader.read(message))
@@ -325,7 +327,7 @@ export class LoneGossip {
 export const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
 
 /** An alive message or a join intent without the fields that name its process. */
-export function withoutMark(message: Uint8Array): Uint8Array {
+export function withoutStamp(message: Uint8Array): Uint8Array {
   const tree = decodePacket(message)
   const inner = tree.type === 'user' ? tree.payload : tree
   if (!('type' in inner) || inner.type !== 'message' || !inner.fields || !('P' in inner.fields))

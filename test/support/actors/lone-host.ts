@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import type { Reply } from '../../../src/mail/actor.ts'
 import type { Command, SharedState } from '../../../src/mail/commands.ts'
 import type { Self, ToDispatch, ToRelay } from '../../../src/mail/mail.ts'
-import { checkOptions } from '../../../src/options/options.ts'
+import { validateOptions } from '../../../src/options/options.ts'
 import { type Hello, type HelloResponse, PROTOCOL } from '../../../workers/share/handshake.ts'
 import { HOST_ID, HostState } from '../../../workers/share/host-state.ts'
 import type { LifelineEnd } from '../../../workers/share/lifeline.ts'
@@ -42,7 +42,7 @@ export class LoneHost {
     shared,
     others = [],
   }: { own?: Tags; tags?: Tags; shared?: SharedState; others?: number[] } = {}) {
-    const settings = checkOptions({ share: 'web', nodeName: 'web', tags: own }, 'host')
+    const settings = validateOptions({ share: 'web', nodeName: 'web', tags: own }, 'host')
     this.state = new HostState(
       settings,
       { self: SELF, tags, shared, others, isContinued: shared !== undefined },
@@ -81,7 +81,7 @@ export class LoneHost {
   }
 
   hello(id: number, changes?: Partial<Hello>): void {
-    this.state.hello(id, helloOf(changes))
+    this.state.onHello(id, helloOf(changes))
   }
 
   /** Sends a command of a process. The returned list gets the reply of the host process's own command. */
@@ -106,8 +106,8 @@ export class LoneHost {
   /** Hands over, and then closes the member. */
   handOver(): void {
     this.state.handOver((hasOthers) => {
-      this.state.closing()
-      this.state.closed()
+      this.state.onClosing()
+      this.state.onClosed()
       const isNamed = this.#sent.some(({ message }) => 'successor' in message && message.successor !== 'none')
       this.results.push(isNamed ? 'prepared' : hasOthers ? 'unprepared' : 'last')
     })

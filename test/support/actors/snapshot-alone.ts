@@ -103,7 +103,7 @@ export class LoneSnapshot {
     const life = this.#life
     const files: FileRequests = new FileRequests((operation) =>
       this.disk.run(operation, (number, outcome) => {
-        if (life === this.#life) files.finished(number, outcome)
+        if (life === this.#life) files.onFinished(number, outcome)
       }),
     )
     return files

@@ -2,7 +2,7 @@
 
 import type { TestContext } from 'node:test'
 import type { Cluster, ClusterOptions } from 'folkmoot'
-import { LINKS_MARK } from '../../../src/wire/messages/link-opener.ts'
+import { LINKS_MIN_PROTOCOL } from '../../../src/wire/messages/link-opener.ts'
 import { eventually } from '../eventually.ts'
 import { addressOf } from '../local.ts'
 import { startMember } from '../members.ts'
@@ -73,7 +73,7 @@ export function asSerfMember(member: Cluster, status: SerfMember['status'] = 'al
     port,
     tags: { ...tags },
     status,
-    protocol: { ...PROTOCOL, min: LINKS_MARK },
+    protocol: { ...PROTOCOL, min: LINKS_MIN_PROTOCOL },
   }
 }
 

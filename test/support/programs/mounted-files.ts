@@ -22,7 +22,7 @@ writeFileSync(file, '')
 execFileSync('mount', ['--bind', mounted, file])
 
 const files: FileRequests = new FileRequests((operation) => disk.run(operation))
-const disk = new DiskFiles((number, outcome) => files.finished(number, outcome))
+const disk = new DiskFiles((number, outcome) => files.onFinished(number, outcome))
 const outcomeOf = (run: (done: (outcome: FileOutcome) => void) => void) =>
   new Promise<string>((resolve) =>
     run((outcome) => resolve(outcome.ok ? Buffer.from(outcome.bytes).toString() : outcome.code)),

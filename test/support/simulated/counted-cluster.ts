@@ -26,7 +26,7 @@ export class CountedCluster {
       seed,
       handling: 'pass',
       applications: 'light',
-      checksTables: false,
+      verifiesTables: false,
       // Compression only costs time here. Without it, full packets of the default size would be split.
       options: { compression: false, udpBufferSize: SAFE_PACKET_BYTES, hostStall: { after: 0 } },
       keep: (transition) => {

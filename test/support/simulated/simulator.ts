@@ -1,6 +1,6 @@
 /** What tests and benchmarks use of the simulator. The public entry is `folkmoot/simulator`. */
 
-export { InvariantBroken } from '../../../src/simulator/checks/events.ts'
+export { InvariantBroken } from '../../../src/simulator/invariants/events.ts'
 export { CALM, type Cut, DELAYS, type Delays, type Weather } from '../../../src/simulator/network.ts'
 export type { Transition } from '../../../src/simulator/node/application.ts'
 export type { PendingReply } from '../../../src/simulator/node/node.ts'

@@ -1,7 +1,7 @@
 /** The lasting connection of a client, in virtual time. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { AgentConnection, type CheckedSession } from '../../../src/client/agent-connection.ts'
+import { AgentConnection, type MonitoredSession } from '../../../src/client/agent-connection.ts'
 import { messageOf } from '../../../src/util/error-text.ts'
 import { VirtualTimers } from './virtual-timers.ts'
 
@@ -17,7 +17,7 @@ class Bench {
   finishOpening: () => void = () => undefined
   finishCheck: () => void = () => undefined
   onLost: () => void = () => undefined
-  readonly connection = new AgentConnection<CheckedSession>({
+  readonly connection = new AgentConnection<MonitoredSession>({
     timeout: 10_000,
     now: this.#timers.now,
     schedule: this.#timers.schedule,

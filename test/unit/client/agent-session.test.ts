@@ -53,7 +53,7 @@ test('reports the acks, responses and end of a query, and skips unknown records'
 test('does not take a lost connection for the deadline of a query', async () => {
   const { agent, reports, filterNodes } = await startQuery([])
   assert.equal(filterNodes, null)
-  agent.session.ended()
+  agent.session.onEnded()
   await settled()
   assert.deepEqual(reports, [])
 })
@@ -88,7 +88,7 @@ test('rejects a key operation with its partial result, unless the connection was
     agent.session.listKeys(),
     (error) => error instanceof KeysUnconfirmed && error.result.numErrors === 1,
   )
-  agent.session.ended()
+  agent.session.onEnded()
   await assert.rejects(agent.session.listKeys(), RpcClosed)
 })
 

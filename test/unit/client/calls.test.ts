@@ -2,18 +2,18 @@
 import assert from 'node:assert/strict'
 import { getEventListeners } from 'node:events'
 import { test } from 'node:test'
-import type { CheckedSession } from '../../../src/client/agent-connection.ts'
+import type { MonitoredSession } from '../../../src/client/agent-connection.ts'
 import { Calls } from '../../../src/client/calls.ts'
 import { VirtualTimers } from './virtual-timers.ts'
 
-const session: CheckedSession = { check: async () => undefined, close: () => undefined }
+const session: MonitoredSession = { check: async () => undefined, close: () => undefined }
 
 /** Calls whose connection is down until `reconnect()`. */
 function setUp() {
   const timers = new VirtualTimers()
-  const queued = new Set<(session: CheckedSession) => void>()
+  const queued = new Set<(session: MonitoredSession) => void>()
   const log: unknown[] = []
-  const calls = new Calls<CheckedSession>({
+  const calls = new Calls<MonitoredSession>({
     connection: {
       whenOpen: (use) => {
         queued.add(use)

@@ -151,7 +151,7 @@ test('follows the log until the signal aborts or the client is closed, and throw
   assert.ok(await follow((bench) => bench.closing.abort()))
   assert.ok(await follow((bench) => bench.closing.abort(), new AbortController().signal))
   await assert.rejects(
-    follow((bench) => bench.last.session.ended()),
+    follow((bench) => bench.last.session.onEnded()),
     { code: 'ERR_AGENT_UNAVAILABLE' },
   )
   const bench = await Bench.connected()

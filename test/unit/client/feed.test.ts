@@ -22,7 +22,7 @@ class Bench {
   async connect(...names: string[]): Promise<ScriptedAgent> {
     const agent = new ScriptedAgent()
     agent.members = names.map((name) => recordOf(name))
-    this.feed.opened(await this.feed.follow(agent.session))
+    this.feed.onOpened(await this.feed.follow(agent.session))
     return agent
   }
 
@@ -43,7 +43,7 @@ test('reports what has changed while the connection was lost', async () => {
   assert.deepEqual(await bench.heard(), [])
   agent.push(userEvent('a'), { Event: 'member-join', Members: [recordOf('two'), recordOf('three')] })
   assert.deepEqual(await bench.heard(), ['a', 'member-join three'])
-  bench.feed.lost(agent.session, new Error('reset'))
+  bench.feed.onLost(agent.session, new Error('reset'))
   await bench.connect('one', 'two', 'three', 'four')
   assert.deepEqual(await bench.heard(), ['disconnected', 'reconnected', 'member-join four'])
 })
@@ -60,12 +60,12 @@ test('reads the members again when the agent has dropped events', async () => {
 test('forgets members that an agent still does not list ten seconds after its start', async () => {
   const bench = new Bench()
   const agent = await bench.connect('one', 'two', 'three')
-  bench.feed.lost(agent.session, new Error('reset'))
+  bench.feed.onLost(agent.session, new Error('reset'))
   const again = new ScriptedAgent()
   again.members = [recordOf('one')]
   again.stats.serf = { members: '1', failed: '0', left: '0' }
   const followed = await bench.feed.follow(again.session)
-  bench.feed.opened(followed)
+  bench.feed.onOpened(followed)
   await followed.check()
   assert.deepEqual(await bench.heard(), ['disconnected', 'reconnected'])
   again.members.push(recordOf('two'))
@@ -82,7 +82,7 @@ async function followPrimary(bench: Bench): Promise<[ScriptedAgent, FollowedAgen
   agent.members = [recordOf('one', 'alive', { role: 'primary' })]
   agent.stats.serf = { members: '1', failed: '0', left: '0' }
   const followed = await bench.feed.follow(agent.session)
-  bench.feed.opened(followed)
+  bench.feed.onOpened(followed)
   await bench.heard()
   return [agent, followed]
 }
@@ -130,7 +130,7 @@ test('holds events until listeners can be added, and reports those beyond its li
   const agent = new ScriptedAgent()
   const followed = await bench.feed.follow(agent.session)
   await pushEvents(agent, 4_099)
-  bench.feed.opened(followed)
+  bench.feed.onOpened(followed)
   assert.equal(bench.events.length, 0)
   await settled()
   assert.deepEqual(

@@ -38,7 +38,7 @@ export class ScriptedAgent {
       packr.pack({ Error: '', Seq: this.#subscription }),
       packr.pack(record),
     ])
-    this.session.data(Buffer.concat(messages), 0)
+    this.session.onData(Buffer.concat(messages), 0)
   }
 
   #read(bytes: Uint8Array): void {
@@ -56,7 +56,7 @@ export class ScriptedAgent {
       ...(response ? [body] : []),
     ]
     const answer = Buffer.concat(values.map((value) => packr.pack(value)))
-    queueMicrotask(() => this.session.data(answer, 0))
+    queueMicrotask(() => this.session.onData(answer, 0))
   }
 }
 

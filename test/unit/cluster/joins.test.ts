@@ -8,7 +8,7 @@ import { MemberWaits } from '../../../src/cluster/members/wait-for.ts'
 import { SeedFunctions } from '../../../src/cluster/seed-functions.ts'
 import { ClusterClosed } from '../../../src/errors/errors.ts'
 import { JoinRefused } from '../../../src/index.ts'
-import { checkOptions } from '../../../src/options/options.ts'
+import { validateOptions } from '../../../src/options/options.ts'
 import { memberRecord } from '../../support/member-record.ts'
 
 const SEED = '127.0.0.1:1'
@@ -23,7 +23,7 @@ function scene(keepsSeeds = true) {
     reject(error: Error): void
   }[] = []
   const functions = new SeedFunctions(
-    { ...checkOptions({ nodeName: 'a', bind: '127.0.0.1' }, '').rejoin, keepsSeeds },
+    { ...validateOptions({ nodeName: 'a', bind: '127.0.0.1' }, '').rejoin, keepsSeeds },
     {
       mainThread: {
         // The jitter shortens each delay to 60%.

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import { OwnTags, type OwnTagsContext } from '../../../src/cluster/own-tags.ts'
 import { BroadcastTimeout, ClusterClosed, TagsTooLarge } from '../../../src/errors/errors.ts'
-import { type ClusterOptions, checkOptions } from '../../../src/options/options.ts'
+import { type ClusterOptions, validateOptions } from '../../../src/options/options.ts'
 
 type Tags = Record<string, string>
 
@@ -24,7 +24,7 @@ function scene(options: ClusterOptions = {}, shown: Tags = { old: '1' }) {
             pending.push({ ...command, settle: (error) => (error ? reject(error) : resolve(null)) }),
           ),
   }
-  const settings = checkOptions({ nodeName: 'a', bind: '127.0.0.1', ...options }, '')
+  const settings = validateOptions({ nodeName: 'a', bind: '127.0.0.1', ...options }, '')
   const own = new OwnTags({
     settings,
     actorClient,

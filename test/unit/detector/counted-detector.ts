@@ -7,7 +7,7 @@ import { createHook } from 'node:async_hooks'
 import { lookup } from 'node:dns'
 import { stat } from 'node:fs'
 import { parentPort } from 'node:worker_threads'
-import { checkOptions } from '../../../src/options/options.ts'
+import { validateOptions } from '../../../src/options/options.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
 import { DetectorRuntime } from '../../../workers/runtime/detector-runtime.ts'
 import { addPeerUpdate } from '../../support/actors/peer-update.ts'
@@ -16,7 +16,7 @@ import { utf8 } from '../../support/text.ts'
 
 const kinds: Record<string, number> = {}
 
-const settings = checkOptions(
+const settings = validateOptions(
   {
     nodeName: 'counted',
     bind: '127.0.0.1:0',

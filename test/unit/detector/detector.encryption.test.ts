@@ -7,7 +7,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { addOutgoing } from '../../../src/mail/message-batches.ts'
 import { framingOf } from '../../../src/options/encryption.ts'
-import { type ClusterOptions, checkOptions } from '../../../src/options/options.ts'
+import { type ClusterOptions, validateOptions } from '../../../src/options/options.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
 import { Counters } from '../../../src/util/counters.ts'
 import { fillFrom, SeededRandom } from '../../../src/util/random.ts'
@@ -32,7 +32,7 @@ const PING = writePing({
 })
 
 function framingFor(options: ClusterOptions): Framing {
-  return framingOf(checkOptions(options, 'peer'), fillFrom(new SeededRandom(3)))
+  return framingOf(validateOptions(options, 'peer'), fillFrom(new SeededRandom(3)))
 }
 
 /** The types of the sent messages, as a member with these options reads them. */

@@ -25,7 +25,7 @@ function watching(
   const changes: string[] = []
   if (from === 0) watch.begin(0, beatsAt(0))
   for (let now = from; now <= until; now += 10) {
-    const change = watch.check(now, beatsAt(now))
+    const change = watch.sample(now, beatsAt(now))
     if (change !== undefined) changes.push(`${change} at ${now}`)
     if (change === 'recovered') watch.reset()
   }
@@ -62,7 +62,7 @@ test('ignores time in which the whole process was stopped', () => {
     [],
   )
   // 30 seconds later the main thread has not run yet.
-  assert.equal(watch.check(31_000, 20), undefined)
+  assert.equal(watch.sample(31_000, 20), undefined)
   assert.deepEqual(
     watching(watch, () => 20, 32_800, 31_010),
     [],
@@ -77,8 +77,8 @@ test('ignores time in which the whole process was stopped', () => {
 test('takes a late look for a stall when it runs in the main thread', () => {
   const watch = new MainThreadWatchdog({ after: AFTER }, 'inside')
   watch.begin(0, 0)
-  assert.equal(watch.check(100, 1), undefined)
-  assert.equal(watch.check(5_100, 1), 'stalled')
+  assert.equal(watch.sample(100, 1), undefined)
+  assert.equal(watch.sample(5_100, 1), 'stalled')
   assert.ok(watch.stalledFor(5_100) >= 4_600)
   assert.deepEqual(
     watching(watch, (now) => now, 6_500, 5_200),

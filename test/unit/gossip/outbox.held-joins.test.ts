@@ -27,7 +27,7 @@ function merging() {
   for (const row of rows) {
     table.setVersions(row, Uint8Array.of(1, 5, 2, 2, 5, 5), 0)
     table.setStatus(row, STATUS.alive)
-    outbox.memberEvent(EVENT.memberJoin, row)
+    outbox.addMemberEvent(EVENT.memberJoin, row)
   }
   outbox.holdsJoins = false
   /** Each event as «kind row status time». */
@@ -51,9 +51,9 @@ test('holds a join event until the Lamport time of the member is known', () => {
   assert.deepEqual(events(), [])
   assert.equal(outbox.lastEvent, 0)
   table.setStatusTime(rows[1], 9)
-  outbox.memberEvent(EVENT.memberState, rows[1])
+  outbox.addMemberEvent(EVENT.memberState, rows[1])
   assert.deepEqual(events(), [`${EVENT.memberJoin} ${rows[1]} ${STATUS.alive} 9`])
-  outbox.memberEvent(EVENT.memberState, rows[1])
+  outbox.addMemberEvent(EVENT.memberState, rows[1])
   assert.deepEqual(
     events(),
     [`${EVENT.memberState} ${rows[1]} ${STATUS.alive} 9`],
@@ -64,7 +64,7 @@ test('holds a join event until the Lamport time of the member is known', () => {
 test('reports a join before the end of a member whose join was held', () => {
   const { table, outbox, rows, events } = merging()
   table.status[rows[0]] = STATUS.failed
-  outbox.memberEvent(EVENT.memberFailed, rows[0])
+  outbox.addMemberEvent(EVENT.memberFailed, rows[0])
   assert.deepEqual(events(), [
     `${EVENT.memberJoin} ${rows[0]} ${STATUS.alive} 0`,
     `${EVENT.memberFailed} ${rows[0]} ${STATUS.failed} 0`,

@@ -158,11 +158,11 @@ test('ends the links of an old process at its restart, although their connection
   b.subscribe('hang', never)
   const request = a.request('b', 'hang', '', { timeout: 60_000 })
   await world.run(100)
-  a.links.memberRestarted('b', b.id)
+  a.links.onMemberRestarted('b', b.id)
   assert.equal(world.openConnections.length, 1)
   dropFirstConnection(world)
-  a.links.memberRestarted('b', b.id + 1)
-  b.links.memberRestarted('a', a.id + 1)
+  a.links.onMemberRestarted('b', b.id + 1)
+  b.links.onMemberRestarted('a', a.id + 1)
   assert.deepEqual(
     [await result(request), b.links.describe(), world.now < 200],
     ['broken, may have run', [], true],
@@ -284,7 +284,7 @@ test('dials again at a restart if the handshake has hung', async () => {
   await world.run(100, () => world.connections.length > 0)
   dropFirstConnection(world)
   await world.run(1_000)
-  a.links.memberRestarted('b', b.id)
+  a.links.onMemberRestarted('b', b.id)
   assert.equal(resultOf(await world.outcome(request)), 'ok')
 })
 

@@ -116,7 +116,7 @@ test('asks who has joined only after a recent broadcast', () => {
   const { links, turn } = alone()
   let asked = 0
   const change = () =>
-    links.membersChanged({
+    links.onMembersChanged({
       joined: () => {
         asked += 1
         return []

@@ -5,7 +5,7 @@ import { inspect } from 'node:util'
 import { InvalidOption } from '../../../src/errors/errors.ts'
 import { DirectMessages } from '../../../src/gossip/events/direct-messages.ts'
 import { maxDirectMessageBytes } from '../../../src/options/encryption.ts'
-import { checkOptions } from '../../../src/options/options.ts'
+import { validateOptions } from '../../../src/options/options.ts'
 import { LoneGossip } from '../../support/actors/gossip-alone.ts'
 
 /** A key whose bytes and text can be recognised in any output. */
@@ -16,7 +16,7 @@ const TRACE = /q6ur|abab|171, 171/i
 
 function refusal(options: object): InvalidOption {
   try {
-    Reflect.apply(checkOptions, undefined, [options, 'h'])
+    Reflect.apply(validateOptions, undefined, [options, 'h'])
   } catch (error) {
     if (error instanceof InvalidOption) return error
     throw error
@@ -27,13 +27,13 @@ function refusal(options: object): InvalidOption {
 test('copies keys, given as bytes or in base64, in their order', () => {
   const given = SECRET.slice()
   const other = Buffer.alloc(32, 7)
-  const { encryptionKeys } = checkOptions({ encryptionKeys: [given, other.toString('base64')] }, 'h')
+  const { encryptionKeys } = validateOptions({ encryptionKeys: [given, other.toString('base64')] }, 'h')
   given.fill(0)
   assert.deepEqual(encryptionKeys, [SECRET, Uint8Array.from(other)])
 })
 
 test('uses no keys and no label by default, and verifies both directions', () => {
-  const { encryptionKeys, verifyIncoming, verifyOutgoing, label, skipInboundLabelCheck } = checkOptions(
+  const { encryptionKeys, verifyIncoming, verifyOutgoing, label, skipInboundLabelCheck } = validateOptions(
     {},
     'h',
   )
@@ -76,13 +76,13 @@ test('names the index and size of a wrong key, never the key itself', () => {
 
 test('accepts keys with line ends, blanks and a byte order mark around them', () => {
   for (const text of [`${SECRET_TEXT}\n`, `\ufeff${SECRET_TEXT}\r\n`, ` ${SECRET_TEXT} `]) {
-    const [key] = checkOptions({ encryptionKeys: [text] }, 'h').encryptionKeys
+    const [key] = validateOptions({ encryptionKeys: [text] }, 'h').encryptionKeys
     assert.deepEqual(Buffer.from(key), Buffer.from(SECRET))
   }
 })
 
 test('limits labels to 255 bytes, not characters', () => {
-  assert.equal(checkOptions({ label: 'ü'.repeat(127) }, 'h').label.length, 127)
+  assert.equal(validateOptions({ label: 'ü'.repeat(127) }, 'h').label.length, 127)
   for (const label of ['ü'.repeat(128), 7]) assert.equal(refusal({ label }).option, 'label')
   for (const option of ['verifyIncoming', 'verifyOutgoing', 'skipInboundLabelCheck']) {
     assert.equal(refusal({ [option]: 'yes' }).option, option)
@@ -98,7 +98,7 @@ test('rejects packets too small for a probe or an alive message', () => {
     const error = refusal(options)
     assert.equal(error.option, 'udpBufferSize')
     const least = Number(/at least (\d+)/.exec(error.bound)?.[1])
-    assert.equal(checkOptions({ ...options, udpBufferSize: least }, 'h').udpBufferSize, least)
+    assert.equal(validateOptions({ ...options, udpBufferSize: least }, 'h').udpBufferSize, least)
     assert.equal(refusal({ ...options, udpBufferSize: least - 1 }).option, 'udpBufferSize')
   }
 })
@@ -106,7 +106,7 @@ test('rejects packets too small for a probe or an alive message', () => {
 test('refuses to send a message of 10 KB to one member', () => {
   const lone = new LoneGossip({ label: 'east' })
   const directed = new DirectMessages(lone.gossip.context)
-  const room = maxDirectMessageBytes(checkOptions({ label: 'east' }, 'h'))
+  const room = maxDirectMessageBytes(validateOptions({ label: 'east' }, 'h'))
   assert.equal(room, 1_400 - 6 - 29 - 5)
   const sent = () => lone.toDetector.filter(({ type }) => type === 'send').length
   const before = sent()

@@ -2,15 +2,15 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { InvalidArgument, InvalidOption } from '../../../src/errors/errors.ts'
-import { checkOptions } from '../../../src/options/options.ts'
+import { validateOptions } from '../../../src/options/options.ts'
 
 /** Accepts any options, as from an application without types. */
 function checkAny(options: object) {
-  return checkOptions(options, 'host')
+  return validateOptions(options, 'host')
 }
 
 test('uses the LAN profile, the host name, all addresses and port 7946 by default', () => {
-  const settings = checkOptions({}, 'host')
+  const settings = validateOptions({}, 'host')
   assert.equal(settings.nodeName, 'host')
   assert.deepEqual([settings.bindIp, settings.bindPort, settings.threads], ['0.0.0.0', 7946, 'per-actor'])
   assert.equal(settings.compression, true)
@@ -30,14 +30,14 @@ test('gives the timings of memberlist to the three profiles', () => {
     'tcpTimeout',
   ] as const
   const numbers = (profile: 'lan' | 'wan' | 'local') =>
-    names.map((name) => checkOptions({ profile }, 'h')[name])
+    names.map((name) => validateOptions({ profile }, 'h')[name])
   assert.deepEqual(numbers('lan'), [1_000, 500, 200, 3, 30_000, 3, 4, 4, 30_000, 10_000])
   assert.deepEqual(numbers('wan'), [5_000, 3_000, 500, 4, 60_000, 3, 4, 6, 60_000, 30_000])
   assert.deepEqual(numbers('local'), [1_000, 200, 100, 3, 15_000, 1, 2, 3, 15_000, 1_000])
 })
 
 test('uses the defaults of Serf, and the protocol version of its agent', () => {
-  const settings = checkOptions({}, 'h')
+  const settings = validateOptions({}, 'h')
   const numbers = {
     protocolVersion: 5,
     broadcastTimeout: 5_000,
@@ -73,11 +73,11 @@ test('uses the defaults of Serf, and the protocol version of its agent', () => {
   }
   const settled = Object.fromEntries(Object.entries(settings).filter(([name]) => name in numbers))
   assert.deepEqual(settled, numbers)
-  assert.throws(() => checkOptions({ protocolVersion: 1 }, 'h'), /protocolVersion .*from 2 to 5/)
+  assert.throws(() => validateOptions({ protocolVersion: 1 }, 'h'), /protocolVersion .*from 2 to 5/)
 })
 
 test('prefers a given number to that of the profile', () => {
-  assert.equal(checkOptions({ profile: 'wan', probeInterval: 4_000 }, 'h').probeInterval, 4_000)
+  assert.equal(validateOptions({ profile: 'wan', probeInterval: 4_000 }, 'h').probeInterval, 4_000)
 })
 
 const WRONG: [options: object, option: string, bound: RegExp][] = [
@@ -147,22 +147,22 @@ test('accepts addresses of this node in every form', () => {
     ['eth0', 'eth0', 7946],
   ]
   for (const [bind, ip, port] of forms) {
-    const settings = checkOptions({ bind }, 'h')
+    const settings = validateOptions({ bind }, 'h')
     assert.deepEqual([settings.bindIp, settings.bindPort], [ip, port], bind)
   }
 })
 
 test('measures only the role for protocol 2, which sends no other tag', () => {
   const tags = { role: 'web', notes: 'x'.repeat(600) }
-  assert.deepEqual(checkOptions({ tags, protocolVersion: 2 }, 'h').tags, tags)
+  assert.deepEqual(validateOptions({ tags, protocolVersion: 2 }, 'h').tags, tags)
 })
 
 test('accepts the console as a logger', () => {
-  assert.equal(checkOptions({ logger: console }, 'h').nodeName, 'h')
+  assert.equal(validateOptions({ logger: console }, 'h').nodeName, 'h')
 })
 
 test('rejects options that are not an object', () => {
   for (const options of [null, 7, 'lan']) {
-    assert.throws(() => Reflect.apply(checkOptions, undefined, [options, 'h']), InvalidArgument)
+    assert.throws(() => Reflect.apply(validateOptions, undefined, [options, 'h']), InvalidArgument)
   }
 })

@@ -1,16 +1,16 @@
 /** The option `share`. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { checkOptions } from '../../../src/options/options.ts'
+import { validateOptions } from '../../../src/options/options.ts'
 
 test('a shared member runs in one thread, and has the tags of its process', () => {
-  const { share, threads } = checkOptions({ share: 'web', tags: { a: '1' }, fixedTags: { b: '2' } }, 'h')
+  const { share, threads } = validateOptions({ share: 'web', tags: { a: '1' }, fixedTags: { b: '2' } }, 'h')
   assert.deepEqual(
     [share, threads],
     [{ location: 'web', tags: { a: '1', b: '2' }, id: '', build: '' }, 'one'],
   )
-  assert.equal(checkOptions({ share: '/run/web' }, 'h').share?.location, '/run/web')
-  assert.equal(checkOptions({}, 'h').share, undefined)
+  assert.equal(validateOptions({ share: '/run/web' }, 'h').share?.location, '/run/web')
+  assert.equal(validateOptions({}, 'h').share, undefined)
 })
 
 test('refuses what a shared member cannot have, with the reason', () => {
@@ -25,7 +25,7 @@ test('refuses what a shared member cannot have, with the reason', () => {
     [{ share: 'web', transport: { module: 'file:///t.js' } }, /a custom transport/],
   ]
   for (const [options, message] of cases)
-    assert.throws(() => checkOptions(options, 'h'), {
+    assert.throws(() => validateOptions(options, 'h'), {
       code: 'ERR_INVALID_OPTION',
       message,
     })

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { checkSignalOptions, type SignalSettings } from '../../../src/system/signal-options.ts'
+import { type SignalSettings, validateSignalOptions } from '../../../src/system/signal-options.ts'
 
 const until = () => undefined
 const promise = Promise.resolve()
@@ -53,7 +53,7 @@ const CASES: Record<string, [unknown, Partial<SignalSettings>, RegExp?]> = {
 for (const [name, [options, settings, warning = /^$/]] of Object.entries(CASES))
   test(`accepts ${name}`, () => {
     const warnings: string[] = []
-    const checked = checkSignalOptions(options, (line) => warnings.push(line))
+    const checked = validateSignalOptions(options, (line) => warnings.push(line))
     assert.deepEqual(checked, { ...DEFAULTS, ...settings })
     assert.match(warnings.join('\n'), warning)
   })

@@ -15,7 +15,7 @@ const PUBLISH =
   'return sender.publish(topic, payload, to, { process: processId, headers, subject, audience })'
 const NEVER_UNDELIVERED = ['links.ending.mayLackSince(startedAt)', 'false'] as const
 const NO_WAIT_FOR_SENDING = ['done.then(() => links.ending.finishSending())', 'done'] as const
-const MEMBERS_CHANGED = 'this.links.membersChanged(this.mirror.takeChanges())'
+const MEMBERS_CHANGED = 'this.links.onMembersChanged(this.mirror.takeChanges())'
 
 /** `wrong` takes the place of every 20th call. */
 const everyTwentieth = (wrong: string): Bug['changes'] => [

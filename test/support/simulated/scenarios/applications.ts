@@ -3,7 +3,7 @@
  * that they receive to `EventRule`. They use only what a real application has.
  */
 
-import { InvariantBroken } from '../../../../src/simulator/checks/events.ts'
+import { InvariantBroken } from '../../../../src/simulator/invariants/events.ts'
 import type { Transition } from '../../../../src/simulator/node/application.ts'
 import type { PendingReply, SimulatedNode } from '../../../../src/simulator/node/node.ts'
 import type { World } from '../../../../src/simulator/world.ts'
@@ -119,7 +119,7 @@ export class Applications {
   #checkNewcomer({ kind, observer, name, detail }: Transition, oldEvents: number): void {
     if (kind === 'lost' || (kind === 'user' && Number(detail.split(' ')[1]) <= oldEvents))
       throw new InvariantBroken('a newcomer ignores old events', `${observer} saw ${kind} ${name} ${detail}`)
-    if (kind === 'user') this.#world.checks.sometimes.add('host: user, where old ones are refused')
+    if (kind === 'user') this.#world.invariants.sometimes.add('host: user, where old ones are refused')
   }
 
   #lifeOf(node: SimulatedNode): Life {

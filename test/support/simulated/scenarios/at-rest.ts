@@ -7,7 +7,7 @@
 import { isActive, NODE_STATE } from '../../../../src/gossip/table/protocol-rules.ts'
 import { STATUS } from '../../../../src/mail/event-records.ts'
 import { type Member, memberOf } from '../../../../src/mail/member.ts'
-import { nameOf } from '../../../../src/simulator/checks/member-table.ts'
+import { nameOf } from '../../../../src/simulator/invariants/member-table.ts'
 import type { SimulatedNode } from '../../../../src/simulator/node/node.ts'
 import type { World } from '../../../../src/simulator/world.ts'
 import { toLatin } from '../../../../src/util/bytes.ts'
@@ -61,7 +61,7 @@ export function firstBroken(
 
 function ringAgrees(world: World, node: SimulatedNode): string {
   const own = toLatin(utf8(node.name))
-  const held = (world.checks.life(node)?.table.holdings ?? [])
+  const held = (world.invariants.life(node)?.table.holdings ?? [])
     .filter(({ held, name }) => isActive(held) && name !== own)
     .map(({ name }) => name)
   return differs([...(node.inside?.detector.context.probeList.probed ?? [])], held)
@@ -78,7 +78,7 @@ function mirrorAgrees(world: World, node: SimulatedNode): string {
 }
 
 function listenersAgree(world: World, node: SimulatedNode): string {
-  const host = world.checks.life(node)?.host
+  const host = world.invariants.life(node)?.host
   for (const { name, status } of node.members.values()) {
     const known = host?.known(name) ?? 'nothing'
     const isAlive = status === 'alive' || status === 'leaving'
@@ -99,7 +99,7 @@ const STATUS_NAMES = Object.fromEntries(Object.entries(STATUS).map(([name, numbe
 
 /** The members that Serf lists. */
 function holdingsOf(world: World, node: SimulatedNode): string[] {
-  return (world.checks.life(node)?.table.holdings ?? [])
+  return (world.invariants.life(node)?.table.holdings ?? [])
     .filter(({ status }) => status !== STATUS.none)
     .map((holding) => {
       const { status, incarnation, endpoint, held } = holding

@@ -4,7 +4,7 @@
  */
 
 import type { ClusterOptions } from '../../../../src/options/options.ts'
-import { InvariantBroken } from '../../../../src/simulator/checks/events.ts'
+import { InvariantBroken } from '../../../../src/simulator/invariants/events.ts'
 import { CALM } from '../../../../src/simulator/network.ts'
 import type { SimulatedNode } from '../../../../src/simulator/node/node.ts'
 import type { World } from '../../../../src/simulator/world.ts'
@@ -84,7 +84,7 @@ export class Faults {
   /** Rare cases and metrics, including those of ended processes. */
   get counted(): Map<string, number> {
     for (const node of this.#world.nodes) this.#keepMetrics(node)
-    const { sometimes } = this.#world.checks
+    const { sometimes } = this.#world.invariants
     for (const [name, count] of Object.entries(sometimes.snapshot())) this.#counted.set(name, count)
     return this.#counted
   }

@@ -4,7 +4,7 @@
  * all members have responded, as an operator would do.
  */
 
-import { InvariantBroken } from '../../../../src/simulator/checks/events.ts'
+import { InvariantBroken } from '../../../../src/simulator/invariants/events.ts'
 import type { SimulatedNode } from '../../../../src/simulator/node/node.ts'
 import type { World } from '../../../../src/simulator/world.ts'
 import { writeKeyRequest } from '../../../../src/wire/messages/internal-queries.ts'

@@ -8,7 +8,7 @@ import { NODE_STATE, pushPullPeriod, suspicionMin } from '../../../../src/gossip
 import type { Actor } from '../../../../src/mail/actor.ts'
 import type { ToGossip } from '../../../../src/mail/mail.ts'
 import type { ClusterOptions } from '../../../../src/options/options.ts'
-import { InvariantBroken } from '../../../../src/simulator/checks/events.ts'
+import { InvariantBroken } from '../../../../src/simulator/invariants/events.ts'
 import type { SimulatedNode } from '../../../../src/simulator/node/node.ts'
 import { World } from '../../../../src/simulator/world.ts'
 import { Applications } from './applications.ts'
@@ -215,10 +215,10 @@ class Run {
    * in a failure.
    */
   get #isAnybodySuspected(): boolean {
-    const { nodes, checks } = this.#world
+    const { nodes, invariants } = this.#world
     return nodes.some(
       (node) =>
-        node.isUp && checks.life(node)?.table.holdings.some(({ held }) => held === NODE_STATE.suspect),
+        node.isUp && invariants.life(node)?.table.holdings.some(({ held }) => held === NODE_STATE.suspect),
     )
   }
 

@@ -4,7 +4,7 @@ import { ActorClient } from '../../../../src/cluster/actor-client.ts'
 import { EventCalls } from '../../../../src/cluster/events/event-calls.ts'
 import { ActorExited, EventTooLarge, PacketTooLarge, QueryTooLarge } from '../../../../src/errors/errors.ts'
 import type { Reply } from '../../../../src/mail/actor.ts'
-import { payloadOf } from '../../../../src/options/checks.ts'
+import { payloadOf } from '../../../../src/options/validation.ts'
 
 /** Calls whose actors reply, and whose timers ring, when the test says so. */
 function calls() {

@@ -36,17 +36,17 @@ test('drops the oldest events when the buffer is full, and counts them in lagged
 test('reports events that dispatch dropped, if it reads their types', async () => {
   const events = new EventIterator({ buffer: 2, types: ['user-event'] }, context)
   for (const name of ['a', 'b', 'c']) events.push(userEvent(name), [])
-  events.dropped(500, 0)
+  events.onDropped(500, 0)
   assert.deepEqual((await events.next()).value, { type: 'lagged', count: 501, members: [] })
   assert.deepEqual(
     [(await events.next()).value, (await events.next()).value],
     [userEvent('b'), userEvent('c')],
   )
   const next = events.next()
-  events.dropped(3, 0)
+  events.onDropped(3, 0)
   assert.deepEqual((await next).value, { type: 'lagged', count: 3, members: [] })
   const members = new EventIterator({ types: ['member-join'] }, context)
-  members.dropped(500, 7)
+  members.onDropped(500, 7)
   members.close()
   assert.equal((await members.next()).done, true, 'members are folded, not lost')
 })
@@ -71,13 +71,13 @@ test('ends a lossless iterator with an error when its buffer is full', async () 
 
 test('ends a lossless iterator when dispatch has dropped or folded its events', async () => {
   const users = new EventIterator({ policy: 'lossless', types: ['user-event'] }, context)
-  users.dropped(0, 9)
+  users.onDropped(0, 9)
   assert.equal(users.isLossless, true)
   const next = users.next()
-  users.dropped(4, 9)
+  users.onDropped(4, 9)
   await assert.rejects(next, /4 events overflowed/)
   const members = new EventIterator({ policy: 'lossless', types: ['member-join'] }, context)
-  members.dropped(4, 9)
+  members.onDropped(4, 9)
   await assert.rejects(members.next(), /9 events overflowed/)
 })
 

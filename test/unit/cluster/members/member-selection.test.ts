@@ -61,7 +61,7 @@ for (const [scope, expected] of [
     const after = (change: Partial<Member>) => {
       member = { ...member, ...change }
       if (scope) changes.include(scope)
-      return Number(changes.check())
+      return Number(changes.update())
     }
     assert.equal(after({}), 1)
     const steps: Partial<Member>[] = [

@@ -215,7 +215,7 @@ test('shows listeners the members of the records that were delivered, however fa
       assert.deepEqual(memberIn(delivered.before(reader)), behind.memberAt(reader.row))
       delivered.deliver(reader)
       behind.apply(next, behind.through + 1)
-      if (step % 2 === 0) delivered.caughtUp(behind.through)
+      if (step % 2 === 0) delivered.onCaughtUp(behind.through)
     }
     assert.deepEqual(described(delivered.members()), described(behind.members()))
     assert.deepEqual(

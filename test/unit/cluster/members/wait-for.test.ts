@@ -14,10 +14,10 @@ test('resolves when enough members match, and then keeps nothing', async () => {
   )
   assert.deepEqual(await waits.until(({ name }) => name === 'b', 1), [members[1]])
   const two = waits.until({}, 2, { signal })
-  waits.check()
+  waits.evaluate()
   assert.equal(waits.isEmpty, false)
   members.push(memberRecord('c'))
-  waits.check()
+  waits.evaluate()
   assert.deepEqual(
     [await two, waits.isEmpty, getEventListeners(signal, 'abort')],
     [[members[0], members[2]], true, []],

@@ -15,7 +15,7 @@ import {
   writeUserEvent,
 } from '../../../../src/mail/event-records.ts'
 import type { EventDelivery, MirrorUpdate } from '../../../../src/mail/mail.ts'
-import { checkOptions } from '../../../../src/options/options.ts'
+import { validateOptions } from '../../../../src/options/options.ts'
 import { ByteBuffer } from '../../../../src/util/byte-buffer.ts'
 import { encodeTags } from '../../../../src/wire/tags.ts'
 import { userEvent } from '../../../support/actors/user-event.ts'
@@ -126,7 +126,7 @@ class Pool {
   /** The application handles all deliveries so far. */
   take(): void {
     this.isSlow = false
-    for (const { seq } of this.#news.splice(0)) this.gate.eventsHandled(seq)
+    for (const { seq } of this.#news.splice(0)) this.gate.onEventsHandled(seq)
   }
 
   newlyHeard(): string[] {
@@ -149,10 +149,10 @@ class Pool {
         if (reader.isMember) this.mirror.set(textOf(reader.name), reader.kind)
       }
     }
-    if (news.type === 'mirror') return this.gate.delivery.mirrorApplied(news.seq)
+    if (news.type === 'mirror') return this.gate.delivery.onMirrorApplied(news.seq)
     this.#stage.add(news)
     if (this.isSlow) this.#news.push(news)
-    else this.gate.eventsHandled(news.seq)
+    else this.gate.onEventsHandled(news.seq)
   }
 
   #hear(event: ClusterEvent): void {
@@ -321,11 +321,11 @@ test('merges member events for a slow application', () => {
 
 test('rejects one period without the other', () => {
   assert.throws(
-    () => checkOptions({ coalescePeriod: 3_000 }, 'x'),
+    () => validateOptions({ coalescePeriod: 3_000 }, 'x'),
     /option quiescentPeriod is 0.*coalescePeriod/,
   )
-  assert.throws(() => checkOptions({ userQuiescentPeriod: 1 }, 'x'), /option userCoalescePeriod is 0/)
-  assert.equal(checkOptions({ coalescePeriod: 3_000, quiescentPeriod: 1_000 }, 'x').coalescePeriod, 3_000)
+  assert.throws(() => validateOptions({ userQuiescentPeriod: 1 }, 'x'), /option userCoalescePeriod is 0/)
+  assert.equal(validateOptions({ coalescePeriod: 3_000, quiescentPeriod: 1_000 }, 'x').coalescePeriod, 3_000)
 })
 
 const NEXT: Record<DeliveredState, string[]> = {

@@ -140,7 +140,7 @@ test('folds the events of a member for a slow application', () => {
   )
   assert.equal(one.waiting, 1)
   assert.equal(mirror.length, 8, 'the mirror has eight on their way, whatever listeners do')
-  one.mirrorApplied(8)
+  one.onMirrorApplied(8)
   assert.equal(mirror.length, 9)
   assert.deepEqual(
     [mirror[8].bytes.length, new EventReader(mirror[8].bytes).incarnation],
@@ -168,7 +168,7 @@ test('sends records to the mirror together with their events', () => {
   for (const reader = new EventReader(news[8].buffers[0]); !reader.atEnd; reader.next()) rows.push(reader.row)
   assert.deepEqual(rows, [9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20])
   assert.equal(heard(news[8]).length, 20)
-  one.mirrorApplied(8)
+  one.onMirrorApplied(8)
   assert.equal(mirror.length, 8, 'nothing is left to send')
 })
 
@@ -185,7 +185,7 @@ test('never takes the mirror back to an older record', () => {
     facts((pack) => member(pack, EVENT.memberState, 1, 10)),
     10,
   )
-  one.mirrorApplied(8)
+  one.onMirrorApplied(8)
   const later = [
     ...news.slice(8).flatMap(({ buffers }) => buffers),
     ...mirror.slice(8).map(({ bytes }) => bytes),

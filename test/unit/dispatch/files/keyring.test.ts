@@ -112,7 +112,7 @@ test('changes nothing when the file cannot be written', () => {
   ask('install', writeKeyRequest(K2))
   assert.deepEqual(inForce(), [])
   const [{ operationId }] = operations
-  files.finished(operationId, { ok: false, code: 'ENOSPC', message: 'no space left' })
+  files.onFinished(operationId, { ok: false, code: 'ENOSPC', message: 'no space left' })
   assert.deepEqual(last(), no('the keyring file could not be written: no space left'))
   assert.deepEqual(inForce(), [])
   ask('install', writeKeyRequest(K2))
@@ -120,7 +120,7 @@ test('changes nothing when the file cannot be written', () => {
   assert.ok(again.type === 'replace')
   assert.equal(again.mode, 0o600)
   assert.deepEqual(JSON.parse(Buffer.from(again.bytes).toString()), [K1, K2].map(toBase64))
-  files.finished(again.operationId, { ok: true, bytes: new Uint8Array(0) })
+  files.onFinished(again.operationId, { ok: true, bytes: new Uint8Array(0) })
   confirm()
   assert.deepEqual(last(), YES)
 })

@@ -83,7 +83,7 @@ test('stops waiting for failed and reaped members', () => {
 
 const sought = (lone: LoneDispatch) =>
   lone.toGossip.flatMap((mail) =>
-    mail.type === 'check-process' ? [`${textOf(mail.name)} ${mail.ip}:${mail.port}`] : [],
+    mail.type === 'ping-process' ? [`${textOf(mail.name)} ${mail.ip}:${mail.port}`] : [],
   )
 
 test('waits for a member that has left until its process ends', () => {

@@ -12,7 +12,7 @@ import {
 } from '../../../../src/gossip/broadcast/broadcasts.ts'
 import { MemberTable } from '../../../../src/gossip/table/member-table.ts'
 import { NODE_STATE } from '../../../../src/gossip/table/protocol-rules.ts'
-import { checkOptions } from '../../../../src/options/options.ts'
+import { validateOptions } from '../../../../src/options/options.ts'
 import { Counters } from '../../../../src/util/counters.ts'
 import { SeededRandom } from '../../../../src/util/random.ts'
 import { PacketReader } from '../../../../src/wire/framing/packet.ts'
@@ -20,7 +20,7 @@ import fc from '../../../support/fast-check.ts'
 
 const FRAMING = { compression: false, label: new Uint8Array(0) }
 /** All messages wait for ticks. */
-const SETTINGS = checkOptions({ nodeName: 'self', extraGossipRounds: 0 }, 'self')
+const SETTINGS = validateOptions({ nodeName: 'self', extraGossipRounds: 0 }, 'self')
 
 function lone(rules: Partial<QueueSettings> = {}) {
   const counters = new Counters()

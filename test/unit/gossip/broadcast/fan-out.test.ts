@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { eachMessage, eachOutgoing, isFannedOut } from '../../../../src/mail/message-batches.ts'
 import { makeCompound } from '../../../../src/wire/framing/packet.ts'
-import { FAN_OUT_MARK } from '../../../../src/wire/messages/fan-out-mark.ts'
+import { FAN_OUT_FLAG } from '../../../../src/wire/messages/fan-out-flag.ts'
 import { writeNack } from '../../../../src/wire/messages/pings.ts'
 import { LoneDetector } from '../../../support/actors/detector-alone.ts'
 import {
@@ -31,18 +31,18 @@ function among(others: number, extraGossipRounds = 200): LoneGossip {
 }
 
 /** The packets since the last call. */
-function packetsOf({ toDetector }: LoneGossip): { to: string; isMarked: boolean; bytes: string }[] {
+function packetsOf({ toDetector }: LoneGossip): { to: string; hasFlag: boolean; bytes: string }[] {
   const packets: ReturnType<typeof packetsOf> = []
   for (const mail of toDetector.splice(0)) {
     if (mail.type !== 'send') continue
     eachOutgoing(mail.bytes, (packet, to) => {
-      packets.push({ to, isMarked: hex(packet).includes(hex(FAN_OUT_MARK)), bytes: hex(packet) })
+      packets.push({ to, hasFlag: hex(packet).includes(hex(FAN_OUT_FLAG)), bytes: hex(packet) })
     })
   }
   return packets
 }
 
-const fannedOutTo = (lone: LoneGossip) => packetsOf(lone).flatMap(({ to, isMarked }) => (isMarked ? to : []))
+const fannedOutTo = (lone: LoneGossip) => packetsOf(lone).flatMap(({ to, hasFlag }) => (hasFlag ? to : []))
 
 function send(lone: LoneGossip, name: string, bytes = 0): void {
   lone.command({ type: 'user-event', name, payload: new Uint8Array(bytes), coalesce: false })
@@ -72,7 +72,7 @@ test('keeps sends of its own broadcasts for the ticks', () => {
     lone.advance(1_000)
     const later = packetsOf(lone)
     assert.ok(later.length > 0 && later.length <= 4, `${later.length} packets`)
-    assert.ok(later.every(({ isMarked }) => !isMarked))
+    assert.ok(later.every(({ hasFlag }) => !hasFlag))
   }
 })
 
@@ -82,9 +82,9 @@ test('adds the events before a new one to its packet', () => {
   lone.advance(20)
   packetsOf(lone)
   send(lone, 'second')
-  const marked = packetsOf(lone).filter(({ isMarked }) => isMarked)
-  assert.equal(marked.length, 10)
-  assert.ok(marked.every(({ bytes }) => bytes.includes(hex(utf8('first')))))
+  const flagged = packetsOf(lone).filter(({ hasFlag }) => hasFlag)
+  assert.equal(flagged.length, 10)
+  assert.ok(flagged.every(({ bytes }) => bytes.includes(hex(utf8('first')))))
 })
 
 test('has no fan-out where a round reaches all, among more than 32, or without extra rounds', () => {
@@ -92,7 +92,7 @@ test('has no fan-out where a round reaches all, among more than 32, or without e
     send(lone, 'deploy')
     lone.advance(1_000)
     const packets = packetsOf(lone)
-    assert.ok(packets.length > 0 && packets.every(({ isMarked }) => !isMarked))
+    assert.ok(packets.length > 0 && packets.every(({ hasFlag }) => !hasFlag))
   }
 })
 
@@ -103,7 +103,7 @@ test('has no fan-out for relayed broadcasts, or under heavy gossip', () => {
   send(lone, 'deploy')
   const packets = packetsOf(lone)
   assert.ok(packets.some(({ bytes }) => bytes.includes(hex(utf8('deploy')))))
-  assert.ok(packets.every(({ isMarked }) => !isMarked))
+  assert.ok(packets.every(({ hasFlag }) => !hasFlag))
 })
 
 test('passes a fan-out on at the ticks, with one send less', () => {
@@ -130,16 +130,16 @@ test('passes a suspicion on at once, however it came', () => {
   assert.ok(packetsOf(lone).length >= 6)
 })
 
-test('reports to gossip which messages came after the mark of their packet', () => {
+test('reports to gossip which messages came after the flag of their packet', () => {
   const lone = new LoneDetector()
-  lone.receive(makeCompound([FAN_OUT_MARK, userEvent('a', 1), userEvent('b', 2)]))
+  lone.receive(makeCompound([FAN_OUT_FLAG, userEvent('a', 1), userEvent('b', 2)]))
   lone.receive(makeCompound([writeNack(0), userEvent('c', 3)]))
   lone.advance(10)
-  const marks: boolean[] = []
+  const flags: boolean[] = []
   for (const mail of lone.toGossip)
     if (mail.type === 'messages')
-      eachMessage(mail.bytes, (bytes, start) => marks.push(isFannedOut(bytes, start)))
-  assert.deepEqual(marks, [true, true, false])
+      eachMessage(mail.bytes, (bytes, start) => flags.push(isFannedOut(bytes, start)))
+  assert.deepEqual(flags, [true, true, false])
   assert.equal(lone.stats()['nack.stray'], 1)
 })
 

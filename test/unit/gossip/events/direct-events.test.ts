@@ -88,7 +88,7 @@ test('sends queued events before it repeats the last one for a flush', () => {
   assert.deepEqual(packets(member), [[1], [3, 2], [3]])
 })
 
-test('hands queued events to gossip when a member without the mark joins', () => {
+test('hands queued events to gossip when a member without links joins', () => {
   const member = quiet()
   member.send(3)
   member.receive(alive({ incarnation: 1, name: 'agent', port: 9_000, versions: OLD_VERSIONS }))
@@ -130,7 +130,7 @@ test('gossips for three probe intervals after packet loss', () => {
   }
 })
 
-test('gossips the next event if a member without the mark has joined in the same millisecond', () => {
+test('gossips the next event if a member without links has joined in the same millisecond', () => {
   const member = quiet()
   member.send()
   member.receive(alive({ incarnation: 1, name: 'agent', port: 9_000, versions: OLD_VERSIONS }))

@@ -5,7 +5,7 @@ import {
   answer,
   EventMember,
   inState,
-  marks,
+  milestones,
   newest,
   numbered,
   sequence,
@@ -68,7 +68,7 @@ test('delivers the original of a dropped copy, if it belongs to another sender',
 
 test('drops the copy of an event that was skipped as old', () => {
   const member = new EventMember()
-  member.merge({ sequences: [sequence('a', marks([2, 60_000]))] })
+  member.merge({ sequences: [sequence('a', milestones([2, 60_000]))] })
   member.receive(original(2), original(3))
   member.merge({ events: [copy(2)] })
   member.advance(10_000)

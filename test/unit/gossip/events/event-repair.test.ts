@@ -8,7 +8,7 @@ import { Reader } from '../../../../src/wire/msgpack/reader.ts'
 import {
   answer,
   EventMember,
-  marks,
+  milestones,
   newest,
   numbered,
   sequence,
@@ -217,9 +217,9 @@ test('turns to the member that reported the events if their sender is gone', () 
       end(member)
       member.receive(newest('a', 'a', 1))
       if (tell === 'ping') member.receive(newest('c', 'a', 2))
-      else member.merge({ from: utf8('c'), sequences: [sequence('a', marks([2, 0]))] })
+      else member.merge({ from: utf8('c'), sequences: [sequence('a', milestones([2, 0]))] })
       member.receive(newest('b', 'a', 2))
-      member.merge({ sequences: [sequence('a', marks([2, 0]))] })
+      member.merge({ sequences: [sequence('a', milestones([2, 0]))] })
       assert.deepEqual(asked(member, 180), ['request c 2,2', 'poll a 2,2', 'poll c 2,2'])
     }
 })
@@ -282,7 +282,7 @@ test('responds with its own events, and with those of others', () => {
   assert.equal(member.stats()['events.repaired'], 6)
 })
 
-test('adds exact marks around the first contact of a requester to a long history', () => {
+test('adds exact milestones around the first contact of a requester to a long history', () => {
   const member = new EventMember()
   for (let second = 1; second <= 200; second++) {
     member.send()
@@ -293,7 +293,7 @@ test('adds exact marks around the first contact of a requester to a long history
     const old = member
       .answers()
       .at(-1)
-      ?.marks.findLast(({ ageMs }) => ageMs > since)
+      ?.milestones.findLast(({ ageMs }) => ageMs > since)
     assert.equal(old?.seq, 201 - Math.ceil(since / 1_000))
   }
 })
@@ -305,10 +305,12 @@ test('responds to a poll without events, and with the history if the start is as
   member.ask({ poll: 5 })
   member.ask({ poll: 6, since: 50, isRelayed: true })
   assert.deepEqual(
-    member.answers().map(({ poll, first, events, marks, via }) => [poll, first, events, marks, via !== '']),
+    member
+      .answers()
+      .map(({ poll, first, events, milestones, via }) => [poll, first, events, milestones, via !== '']),
     [
       [5, 1, [], [], false],
-      [6, 1, [], marks([1, 500]), true],
+      [6, 1, [], milestones([1, 500]), true],
     ],
   )
 })
@@ -467,26 +469,26 @@ test('responds to a request for events that it has not sent, so that the request
   )
 })
 
-test('has pings carry at most eight marks', () => {
+test('has pings carry at most eight milestones', () => {
   const member = new EventMember()
   member.receive(...Array.from({ length: 12 }, (_, i) => numbered(`job-${i + 10}`, 1)))
   member.advance(2_500)
   const mail = member.toDetector.findLast(({ type }) => type === 'newest-events')
   assert.ok(mail?.type === 'newest-events')
   const listed = readNewest(new Reader().reset(mail.bytes, 0))
-  assert.deepEqual([listed.length, listed.flatMap(({ marks = [] }) => marks).length], [12, 8])
+  assert.deepEqual([listed.length, listed.flatMap(({ milestones = [] }) => milestones).length], [12, 8])
 })
 
 test('relays the newest numbers to a member that acknowledges indirectly, unless it may be an agent', () => {
   const member = new EventMember()
-  const mark = { id: 5, generation: 1, since: 1, incarnation: 1, isShared: false }
+  const stamp = { id: 5, generation: 1, since: 1, incarnation: 1, isShared: false }
   member.receive(
     alive({ incarnation: 1, name: 'linked', port: 9_000 }),
-    alive({ incarnation: 1, name: 'marked', port: 9_001, versions: OLD_VERSIONS, mark }),
+    alive({ incarnation: 1, name: 'stamped', port: 9_001, versions: OLD_VERSIONS, stamp }),
     newest('c', 'c', 0),
   )
   const relayed = () => {
-    for (const name of ['a', 'c', 'linked', 'marked', 'unknown']) {
+    for (const name of ['a', 'c', 'linked', 'stamped', 'unknown']) {
       const relay = { ip: '127.0.0.2', port: 8_001 }
       member.gossip.receive({ type: 'acked-indirectly', name: utf8(name), relay }, member.now)
     }
@@ -495,5 +497,5 @@ test('relays the newest numbers to a member that acknowledges indirectly, unless
   assert.deepEqual(relayed(), [])
   member.send()
   member.advance(300)
-  assert.deepEqual(relayed(), ['c via b', 'linked via b', 'marked via b'])
+  assert.deepEqual(relayed(), ['c via b', 'linked via b', 'stamped via b'])
 })

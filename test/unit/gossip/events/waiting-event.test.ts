@@ -1,8 +1,8 @@
-/** The first event of a member that is alone is marked once it has waited for a peer. */
+/** The first event of a member that is alone is flagged once it has waited for a peer. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { WaitingEvent } from '../../../../src/gossip/events/waiting-event.ts'
-import { markAsWaited } from '../../../../src/wire/messages/user-events.ts'
+import { withWaitedFlag } from '../../../../src/wire/messages/user-events.ts'
 import { EventMember, numbered } from '../../../support/actors/event-member.ts'
 import { dead } from '../../../support/actors/gossip-alone.ts'
 
@@ -20,12 +20,12 @@ function alone() {
   return { member, waiting, queuedAfterWait }
 }
 
-test('marks the event only if the member is still alone', () => {
+test('flags the event only if the member is still alone', () => {
   for (const hasPeer of [false, true]) {
     const { member, waiting, queuedAfterWait } = alone()
     waiting.add(EVENT)
     if (hasPeer) member.listPeers()
-    assert.deepEqual(queuedAfterWait(), hasPeer ? EVENT : markAsWaited(EVENT))
+    assert.deepEqual(queuedAfterWait(), hasPeer ? EVENT : withWaitedFlag(EVENT))
   }
 })
 
@@ -44,7 +44,7 @@ test('does not queue an event again that a former peer has received', () => {
   assert.equal(queuedAfterWait(), undefined)
 })
 
-test('leaves an event unmarked that fills a packet', () => {
+test('leaves an event unflagged that fills a packet', () => {
   const { member, waiting, queuedAfterWait } = alone()
   const withPayload = (bytes: number) => numbered('self', 1, 7, 1, 'x'.repeat(bytes))
   const full = withPayload(500 + member.gossip.context.broadcasts.longest - withPayload(500).length)

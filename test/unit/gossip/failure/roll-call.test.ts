@@ -1,7 +1,7 @@
 /** The roll call, its verdicts, and how they are revoked. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Call } from '../../../../src/mail/mail.ts'
+import type { PingTarget } from '../../../../src/mail/mail.ts'
 import { alive, dead, LoneGossip, leaveIntent } from '../../../support/actors/gossip-alone.ts'
 
 const entry = (row: number, incarnation = 1) => alive({ incarnation, name: `m${row}`, port: 8_000 + row })
@@ -20,16 +20,22 @@ function silence(lone: LoneGossip): LoneGossip {
   return lone
 }
 
-function ack(lone: LoneGossip, { row, instance }: Pick<Call, 'row' | 'instance'>, isDirect = true): void {
-  lone.gossip.receive({ type: 'call-acked', row, instance, isDirect }, lone.now)
+function ack(
+  lone: LoneGossip,
+  { row, instance }: Pick<PingTarget, 'row' | 'instance'>,
+  isDirect = true,
+): void {
+  lone.gossip.receive({ type: 'member-acked', row, instance, isDirect }, lone.now)
 }
 
 /** Lets time pass, acknowledges the calls of the chosen rows, and returns all calls. */
-function run(lone: LoneGossip, ms: number, responds: (row: number) => boolean = () => false): Call[] {
-  const all: Call[] = []
+function run(lone: LoneGossip, ms: number, responds: (row: number) => boolean = () => false): PingTarget[] {
+  const all: PingTarget[] = []
   for (let passed = 0; passed < ms; passed += 250) {
     lone.advance(250)
-    const calls = lone.toDetector.splice(0).flatMap((mail) => (mail.type === 'call' ? mail.calls : []))
+    const calls = lone.toDetector
+      .splice(0)
+      .flatMap((mail) => (mail.type === 'ping-members' ? mail.targets : []))
     assert.ok(calls.length <= 2 * 64)
     for (const call of calls) if (responds(call.row)) ack(lone, call)
     all.push(...calls)

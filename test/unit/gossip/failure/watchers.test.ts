@@ -148,7 +148,7 @@ function choosing() {
   const watchers = new Watchers(context, environment, streams, (row) => newWards.push(row))
   /** Ends a turn, and wakes the part after so many milliseconds. */
   const after = (milliseconds: number) => {
-    watchers.check()
+    watchers.update()
     context.clock.now += milliseconds
     lone.now = context.clock.now
     watchers.wake()
@@ -160,24 +160,24 @@ function choosing() {
 test('chooses its first watchers at once and others a second after a change, and reports only a new list', () => {
   const { lone, watchers, after } = choosing()
   assert.deepEqual(after(0), ['a,b'])
-  watchers.check()
+  watchers.update()
   assert.equal(watchers.wakeAt, Number.POSITIVE_INFINITY)
   lone.receive(suspect('a', 1, 'b'))
   assert.deepEqual(after(1_000), [])
   lone.receive(dead('a', 1, 'a'))
   assert.deepEqual([after(999), after(1)], [[], ['b']])
-  watchers.keysChanged()
+  watchers.onKeysChanged()
   assert.deepEqual(after(1_000), ['b'])
 })
 
 test('reports a member that has connected as soon as it is listed as alive', () => {
   const { lone, watchers, streams, newWards } = choosing()
   for (const [stream, name] of ['self', 'late'].entries()) streams.add(stream, name, '127.0.0.1')
-  watchers.check()
+  watchers.update()
   assert.deepEqual(newWards, [])
   lone.receive(alive({ incarnation: 1, name: 'late', port: 9_000 }))
-  watchers.check()
-  watchers.check()
+  watchers.update()
+  watchers.update()
   assert.deepEqual(newWards, [3])
 })
 
@@ -194,7 +194,7 @@ test('releases its watchers immediately, and once, when this member leaves', () 
   after(1_000)
   self.phase = 'leaving'
   assert.deepEqual(after(0), [''])
-  watchers.check()
+  watchers.update()
   assert.equal(watchers.wakeAt, Number.POSITIVE_INFINITY)
   lone.receive(dead('a', 1, 'a'))
   assert.deepEqual(after(1_000), [])

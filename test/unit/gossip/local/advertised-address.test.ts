@@ -7,7 +7,7 @@ import { test } from 'node:test'
 import { eachOutgoing } from '../../../../src/mail/message-batches.ts'
 import { Counters } from '../../../../src/util/counters.ts'
 import { PacketReader } from '../../../../src/wire/framing/packet.ts'
-import { alive, dead, hex, LoneGossip, suspect, withoutMark } from '../../../support/actors/gossip-alone.ts'
+import { alive, dead, hex, LoneGossip, suspect, withoutStamp } from '../../../support/actors/gossip-alone.ts'
 
 const NAMED = { advertise: 'me.example.org', rejoin: { seeds: ['127.0.0.9'] } }
 
@@ -108,7 +108,7 @@ function told(lone: LoneGossip, milliseconds: number): string[] {
   const messages = new Set<string>()
   const framing = { compression: true, label: new Uint8Array(0) }
   const packetReader = new PacketReader(framing, new Counters(), (_type, bytes, start, end) => {
-    messages.add(hex(withoutMark(bytes.subarray(start - 1, end))))
+    messages.add(hex(withoutStamp(bytes.subarray(start - 1, end))))
   })
   for (const mail of lone.toDetector.splice(0)) {
     if (mail.type !== 'send') continue

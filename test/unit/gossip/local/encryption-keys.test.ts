@@ -6,7 +6,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { eachOutgoing } from '../../../../src/mail/message-batches.ts'
 import { framingOf } from '../../../../src/options/encryption.ts'
-import { type ClusterOptions, checkOptions } from '../../../../src/options/options.ts'
+import { type ClusterOptions, validateOptions } from '../../../../src/options/options.ts'
 import { fillFrom, SeededRandom } from '../../../../src/util/random.ts'
 import type { Framing } from '../../../../src/wire/framing/framing.ts'
 import { StreamReader } from '../../../../src/wire/framing/stream-reader.ts'
@@ -19,7 +19,7 @@ const keyOf = (number: number) => new Uint8Array(16).fill(number)
 const STATE = fromHex('0683a44a6f696ec3a54e6f64657300ac5573657253746174654c656e00')
 
 function framingFor(options: ClusterOptions): Framing {
-  return framingOf(checkOptions(options, 'peer'), fillFrom(new SeededRandom(3)))
+  return framingOf(validateOptions(options, 'peer'), fillFrom(new SeededRandom(3)))
 }
 
 /**

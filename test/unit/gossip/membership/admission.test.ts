@@ -6,7 +6,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { AdmitRules } from '../../../../src/options/admission.ts'
 import { assertSelfAllowed } from '../../../../src/options/admission.ts'
-import { checkOptions } from '../../../../src/options/options.ts'
+import { validateOptions } from '../../../../src/options/options.ts'
 import { parseIp } from '../../../../src/wire/address.ts'
 import { Networks } from '../../../../src/wire/networks.ts'
 import { encodeTags } from '../../../../src/wire/tags.ts'
@@ -157,7 +157,7 @@ test('rejects invalid admission options by name', () => {
     [{ admit: { module: { url: 'not a url' } } }, /admit\.module/],
     [{ admit: { colour: 'red' } }, /admit\.colour/],
   ] as const) {
-    assert.throws(() => Reflect.apply(checkOptions, undefined, [options, 'host']), {
+    assert.throws(() => Reflect.apply(validateOptions, undefined, [options, 'host']), {
       code: 'ERR_INVALID_OPTION',
       message,
     })

@@ -161,7 +161,7 @@ test('keeps the address form of a forgotten member that returns', () => {
   lone.advance(40_000)
   lone.toDetector.length = 0
   lone.receive(peer(5))
-  assert.deepEqual(lone.answerCalls(PEER_PORT), [PEER_PORT])
+  assert.deepEqual(lone.answerMemberPings(PEER_PORT), [PEER_PORT])
   assert.deepEqual(shown(lone, 'peer'), [is(5, PEER)])
 })
 

@@ -140,14 +140,14 @@ for (const [what, end] of [
     assert.equal(lone.stats().listed, 2, 'forgotten')
     lone.newEvents()
     lone.receive(old(5))
-    assert.deepEqual([lone.answerCalls(), lone.dialled], [[OLD], []])
+    assert.deepEqual([lone.answerMemberPings(), lone.dialled], [[OLD], []])
     lone.advance(500)
     assert.deepEqual(lone.answerPings(), [OLD])
     assert.deepEqual(lone.newEvents(), [], 'its old state came back, and it does not answer')
     assert.equal(lone.stats()['drop.revival'], 1)
     lone.advance(2_000)
     lone.receive(old(5))
-    lone.answerCalls(OLD)
+    lone.answerMemberPings(OLD)
     lone.advance(1_000)
     assert.deepEqual([lone.newEvents(), lone.dialled], [['join pod alive'], []])
   })
@@ -184,7 +184,7 @@ function healing(members: number) {
   lone.receive(...claims)
   const answerAfter = (ms: number) => {
     lone.advance(ms)
-    return lone.answerCalls(...ports).length + lone.answerPings(...ports).length
+    return lone.answerMemberPings(...ports).length + lone.answerPings(...ports).length
   }
   return { lone, answerAfter }
 }

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { ProcessMark } from '../../../../src/wire/messages/process-mark.ts'
+import type { ProcessStamp } from '../../../../src/wire/messages/process-stamp.ts'
 import {
   alive,
   dead,
@@ -92,14 +92,14 @@ test('keeps at most 1,024 signs when 10,000 members restart at once', () => {
   assert.equal(restarts(lone).length, 1_024)
 })
 
-const OLD: ProcessMark = { id: 11, generation: 100, since: 1, incarnation: 1, isShared: false }
-const NEW: ProcessMark = { id: 22, generation: 200, since: 2, incarnation: 2, isShared: false }
+const OLD: ProcessStamp = { id: 11, generation: 100, since: 1, incarnation: 1, isShared: false }
+const NEW: ProcessStamp = { id: 22, generation: 200, since: 2, incarnation: 2, isShared: false }
 
-const marked = (mark: ProcessMark) => alive({ incarnation: mark.incarnation, name: 'peer', mark })
+const stamped = (stamp: ProcessStamp) => alive({ incarnation: stamp.incarnation, name: 'peer', stamp })
 /** As a Serf agent forwards it. */
 const stripped = (incarnation: number) => alive({ incarnation, name: 'peer' })
-const intent = (lamportTime: number, mark: ProcessMark, port = 7946) =>
-  joinIntent('peer', lamportTime, { mark, address: Uint8Array.of(127, 0, 0, 2), port })
+const intent = (lamportTime: number, stamp: ProcessStamp, port = 7946) =>
+  joinIntent('peer', lamportTime, { stamp, address: Uint8Array.of(127, 0, 0, 2), port })
 
 function reportedAfter(messages: readonly Uint8Array[]): (number | undefined)[] {
   const lone = new LoneGossip()
@@ -113,21 +113,21 @@ function orders<Item>(items: readonly Item[]): Item[][] {
 }
 
 test('reports a new process once, in any order of direct, forwarded and old messages', () => {
-  for (const first of [marked(OLD), stripped(1)])
-    for (const direct of [[marked(NEW)], []])
+  for (const first of [stamped(OLD), stripped(1)])
+    for (const direct of [[stamped(NEW)], []])
       for (const order of orders([...direct, stripped(2), intent(9, NEW), intent(5, OLD)]))
-        assert.deepEqual(reportedAfter([first, ...order, marked(OLD), ...order]), [NEW.id])
+        assert.deepEqual(reportedAfter([first, ...order, stamped(OLD), ...order]), [NEW.id])
 })
 
 test('reports no restart for a member that has failed and returned, in any order', () => {
-  for (const direct of [[marked(NEW)], []])
-    for (const order of orders([...direct, stripped(2), intent(9, NEW), marked(OLD)]))
-      assert.deepEqual(reportedAfter([marked(OLD), dead('peer', 1, 'other'), ...order]), [])
+  for (const direct of [[stamped(NEW)], []])
+    for (const order of orders([...direct, stripped(2), intent(9, NEW), stamped(OLD)]))
+      assert.deepEqual(reportedAfter([stamped(OLD), dead('peer', 1, 'other'), ...order]), [])
 })
 
 test('reports no restart for new tags and a join, or for the intent of a rival', () => {
   const updated = { ...OLD, incarnation: 2 }
-  for (const first of [marked(OLD), stripped(1)])
+  for (const first of [stamped(OLD), stripped(1)])
     for (const order of orders([stripped(2), intent(9, updated), intent(10, NEW, 7947)]))
       assert.deepEqual(reportedAfter([first, intent(5, OLD), ...order]), [])
 })
@@ -135,36 +135,36 @@ test('reports no restart for new tags and a join, or for the intent of a rival',
 test('reports no earlier process that has a higher incarnation, and tells the member', () => {
   const lone = new LoneGossip()
   const young = { ...NEW, since: 1, incarnation: 1 }
-  lone.receive(marked(young), marked({ ...OLD, since: 3, incarnation: 5 }))
-  assert.ok(lone.sentTo(7946).includes(hex(alive({ incarnation: 5, name: 'peer', mark: young }))))
-  lone.receive(marked({ ...NEW, since: 6, incarnation: 6 }))
+  lone.receive(stamped(young), stamped({ ...OLD, since: 3, incarnation: 5 }))
+  assert.ok(lone.sentTo(7946).includes(hex(alive({ incarnation: 5, name: 'peer', stamp: young }))))
+  lone.receive(stamped({ ...NEW, since: 6, incarnation: 6 }))
   assert.deepEqual(restarts(lone), [])
 })
 
 test('reports the restart of a shared member without a process', () => {
-  assert.deepEqual(reportedAfter([marked(OLD), marked({ ...NEW, isShared: true })]), [undefined])
+  assert.deepEqual(reportedAfter([stamped(OLD), stamped({ ...NEW, isShared: true })]), [undefined])
 })
 
 test('outranks an earlier process whose clock was ahead', () => {
   const lone = new LoneGossip()
-  const mark = { ...OLD, generation: 2 ** 30, incarnation: 4 }
-  lone.receive(alive({ incarnation: 4, name: 'self', address: [127, 0, 0, 1], mark }))
+  const stamp = { ...OLD, generation: 2 ** 30, incarnation: 4 }
+  lone.receive(alive({ incarnation: 4, name: 'self', address: [127, 0, 0, 1], stamp }))
   const { members, self } = lone.gossip.context
   const own = { id: 1, generation: 2 ** 30 + 1, since: 5, incarnation: 5, isShared: false }
-  assert.deepEqual(members.mark(self.row), own)
+  assert.deepEqual(members.stamp(self.row), own)
 })
 
 test('orders processes across the wrap of their generations', () => {
   const reported = (old: number, generation: number) =>
-    reportedAfter([marked({ ...OLD, generation: old }), marked({ ...NEW, generation })])
+    reportedAfter([stamped({ ...OLD, generation: old }), stamped({ ...NEW, generation })])
   assert.deepEqual([reported(2 ** 32 - 1, 0), reported(0, 2 ** 32 - 1)], [[NEW.id], []])
 
   const lone = new LoneGossip()
   const { members, self } = lone.gossip.context
   const own = [1, 2, 3, 4].map((quarter) => {
-    const mark = { ...OLD, generation: quarter * 2 ** 30 - 1, incarnation: 4 * quarter }
-    lone.receive(alive({ incarnation: mark.incarnation, name: 'self', address: [127, 0, 0, 1], mark }))
-    return members.mark(self.row)?.generation
+    const stamp = { ...OLD, generation: quarter * 2 ** 30 - 1, incarnation: 4 * quarter }
+    lone.receive(alive({ incarnation: stamp.incarnation, name: 'self', address: [127, 0, 0, 1], stamp }))
+    return members.stamp(self.row)?.generation
   })
   assert.deepEqual(own, [2 ** 30, 2 ** 31, 3 * 2 ** 30, 0])
 })

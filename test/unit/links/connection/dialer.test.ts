@@ -239,11 +239,11 @@ for (const [first, sent] of [
 test('pings its link at a restart, and closes it only if the process is another one', async () => {
   const { a, link, run } = await linked()
   for (const id of [undefined, 7]) {
-    a.links.memberRestarted('b', id)
+    a.links.onMemberRestarted('b', id)
     await run()
     assert.deepEqual([link.take('sync'), link.isClosed], ['sync', false])
   }
-  a.links.memberRestarted('b', 8)
+  a.links.onMemberRestarted('b', 8)
   await run()
   assert.equal(link.isClosed, true)
 })
@@ -253,7 +253,7 @@ test('keeps a fresh dial at a restart, and repeats an older one', async () => {
   b.answer = 'greeting'
   await publish('t')
   for (const ms of [500, 0]) {
-    a.links.memberRestarted('b', 8)
+    a.links.onMemberRestarted('b', 8)
     await run(ms)
   }
   assert.deepEqual(b.dialTimes, [0, 500])
@@ -266,7 +266,7 @@ test('ends the backoff at a restart, a change of the member, a request and a rep
   await publish('t')
   const inbound = await dial()
   const reasons = [
-    () => a.links.memberRestarted('b', undefined),
+    () => a.links.onMemberRestarted('b', undefined),
     () => b.list('alive'),
     () => request(),
     () => inbound.send('gap'),

@@ -5,13 +5,13 @@ import { allocatorFor } from '../../../../src/links/frames/frame-memory.ts'
 import { FrameReader, type FrameSink } from '../../../../src/links/frames/frame-reader.ts'
 import { LinkPayload } from '../../../../src/links/frames/link-payload.ts'
 import {
+  copyPayload,
   encodeControl,
   encodeFrame,
   encodePartHeader,
   FRAME,
   type Frame,
   HEADER_BYTES,
-  ownPayload,
   payloadStart,
 } from '../../../../src/links/frames/protocol.ts'
 import { MemoryBudget } from '../../../../src/links/memory-budget.ts'
@@ -53,7 +53,7 @@ test('copies only a lent message when it is kept, and only once', () => {
   const { read } = reading()
   const isCopied = (frame: Frame) => {
     const { payload } = frame
-    ownPayload(frame)
+    copyPayload(frame)
     return frame.payload !== payload
   }
   const message = read(FRAME.message, '\0', 'lent')

@@ -31,9 +31,9 @@ test('a check covers the topics that were skipped before it, across the wrap', (
   const skipped = new SkippedTopics()
   const checks = Array.from({ length: 5 }, (_, round) => {
     skipped.add(`before ${round}`)
-    const check = skipped.startCheck()
+    const check = skipped.startSync()
     skipped.add(`after ${round}`)
-    skipped.onChecked(check)
+    skipped.onSynced(check)
     const remains = (topic: string) => skipped.includesAny(new Set([`${topic} ${round}`]))
     assert.deepEqual([remains('before'), remains('after')], [false, true])
     return check

@@ -66,10 +66,10 @@ test('ends a doubt at a failure or a known restart, and shortens it at a leave',
   a.onLost = (source) => lost.push(source)
   a.record('t')
   for (const name of ['b', 'c', 'd']) await (await dial(name, 7, [])).close()
-  for (const id of [undefined, 7]) a.links.memberRestarted('c', id)
+  for (const id of [undefined, 7]) a.links.onMemberRestarted('c', id)
   b.list('failed')
   assert.deepEqual(lost, ['b'])
-  a.links.memberRestarted('c', 8)
+  a.links.onMemberRestarted('c', 8)
   world.list('d', 'left')
   assert.deepEqual(lost, ['b', 'c'])
   assert.equal(await timeUntil(() => lost.length === 3), 3_000)
@@ -84,13 +84,13 @@ test('reports no gap without a subscription', async () => {
 test('pings the links of a restarted member, and closes those of its old process', async () => {
   const { a, link, run, dial } = await accepted()
   const all = [link, await dial('b', 8), await dial('c')]
-  a.links.memberRestarted('b', undefined)
+  a.links.onMemberRestarted('b', undefined)
   await run()
   assert.deepEqual(
     all.map((one) => one.count('sync')),
     [2, 2, 1],
   )
-  a.links.memberRestarted('b', 8)
+  a.links.onMemberRestarted('b', 8)
   assert.deepEqual(
     all.map(({ isClosed }) => isClosed),
     [true, false, false],

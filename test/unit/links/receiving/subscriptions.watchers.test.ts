@@ -95,7 +95,7 @@ test('announces each topic once as the window allows, and the version after all 
   const topics = new Map([...'abc'].map((topic) => [topic, { isForMessagesOnly: false }]))
   const announcer = new TopicAnnouncer(topics, 1)
   announcer.change('c', true)
-  announcer.check(1)
+  announcer.onSync(1)
   assert.deepEqual(told(announcer, 1), [FRAME.subscribe])
   announcer.change('a', false)
   assert.deepEqual(told(announcer), [

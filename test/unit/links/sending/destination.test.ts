@@ -166,7 +166,7 @@ for (const [afterMs, joinedForMs, expected] of [
       await run(ms)
     }
     b.hello = { joinedForMs }
-    a.links.membersChanged(JOINED)
+    a.links.onMembersChanged(JOINED)
     await run(500)
     assert.deepEqual(
       b.dials.map((one) => one.link.take()),
@@ -189,7 +189,7 @@ for (const [name, roles, topics, expected] of [
     const { a, b, run } = new Script()
     for (const role of roles) for (const topic of topics) publishFor(a, role, topic)
     b.list('alive', { tags: { role: 'web' } })
-    a.links.membersChanged(JOINED)
+    a.links.onMembersChanged(JOINED)
     await run()
     assert.deepEqual(
       b.dials.map((one) => one.link.take()),
@@ -202,7 +202,7 @@ test('tells a new member nothing of named messages, or of those before its own j
   void a.links.sender.publish('t', '', [])
   await run(1)
   await publish('t', '', 'c')
-  a.links.membersChanged(JOINED)
+  a.links.onMembersChanged(JOINED)
   await run()
   assert.deepEqual(b.dials, [])
 })
@@ -217,7 +217,10 @@ test('keeps no state for itself, an agent or a departed member as newcomers', ()
   void a.links.sender.publish('t', '', [])
   world.list('c', 'alive', agent)
   world.list('d', 'alive')
-  a.links.membersChanged({ joined: () => ['a', 'b', 'c', 'gone'], failures: new Map([['gone', undefined]]) })
+  a.links.onMembersChanged({
+    joined: () => ['a', 'b', 'c', 'gone'],
+    failures: new Map([['gone', undefined]]),
+  })
   assert.equal(a.links.isActive, false)
 })
 
@@ -250,7 +253,7 @@ test('does not take a member that returns after a short failure for a newcomer',
   await link.confirm()
   for (const status of ['failed', 'alive'] as const) {
     listed.member = { ...listed.member, status }
-    a.links.membersChanged(JOINED)
+    a.links.onMembersChanged(JOINED)
   }
   await run()
   assert.equal(b.link.take(), 'complete')
@@ -260,7 +263,7 @@ test('keeps what a new member has missed until a link has brought its topics', a
   const { a, b, run } = new Script()
   void a.links.sender.publish('t', '', [])
   b.answer = 'reset'
-  a.links.membersChanged(JOINED)
+  a.links.onMembersChanged(JOINED)
   await run()
   b.answer = 'hello'
   b.hello = { joinedForMs: 50 }
@@ -274,7 +277,7 @@ test('keeps an old topic apart when 1,024 are remembered', async () => {
   for (const topic of numbers(1_024)) publishFor(a, 'db', topic)
   publishFor(a, 'web', '0')
   b.list('alive', { tags: { role: 'web' } })
-  a.links.membersChanged(JOINED)
+  a.links.onMembersChanged(JOINED)
   await run()
   assert.equal(b.link.take(), '')
 })

@@ -34,7 +34,7 @@ function sending(changes: Partial<LinkEnvironment> = {}) {
   const log: string[] = []
   const dialer = fake<Dialer>({
     dial: (dial) => dials.set(dial.process, dial),
-    finished: () => log.push('finished'),
+    onFinished: () => log.push('finished'),
     expedite: () => log.push('expedited'),
   })
   const to = new Destination(context, dialer, 'b')
@@ -270,7 +270,10 @@ for (const process of [7, 8])
     s.request({ process: 8 })
     assert.equal(s.link(), link)
     s.sayHello(0, { process })
-    assert.deepEqual([s.peer().topics !== undefined, s.to.gapMark.lostAt > 0], [process === 7, process === 7])
+    assert.deepEqual(
+      [s.peer().topics !== undefined, s.to.gapRecord.lostAt > 0],
+      [process === 7, process === 7],
+    )
   })
 
 test('fails only the keyed requests that it has guessed a process for', () => {
@@ -422,7 +425,7 @@ for (const [use, isDisposable, act] of [
   ['a watch', false, (s) => s.to.watch()],
   ['a request', false, (s) => s.request()],
   ['a message', false, (s) => s.publish()],
-  ['a return', false, (s) => s.to.onReturned(s.to.gapMark)],
+  ['a return', false, (s) => s.to.onReturned(s.to.gapRecord)],
 ] satisfies [string, boolean, (s: ReturnType<typeof sending>) => unknown][])
   test(`is ${isDisposable ? '' : 'not '}disposable after five idle minutes and ${use}`, () => {
     const s = sending()
@@ -463,7 +466,7 @@ test('watches a member while it is alive, and keeps its link until it is reaped'
 test('takes a process that appears right after a return to have missed messages', () => {
   const s = sending()
   s.share(1)
-  s.to.onReturned(s.to.gapMark)
+  s.to.onReturned(s.to.gapRecord)
   s.peer(1).setListed(false)
   s.to.tick()
   s.to.onHeardFrom(2, undefined)

@@ -260,7 +260,7 @@ test('sends a named message to all processes only if none has its topic', async 
 test('keeps the links of a share when another process takes over', async () => {
   const { a, b, run, request } = share()
   await request()
-  a.links.memberRestarted('b', 2)
+  a.links.onMemberRestarted('b', 2)
   await run()
   assert.equal(b.dials.length, 3)
 })

@@ -92,7 +92,7 @@ test('lists unreachable subscribers last without waiting, and the processes of a
   assert.deepEqual([await events(), await list()], ['t', 'c3,c4,c5,b7,?b,?d'])
   assert.equal(await events(50), 't')
   b.answer = 'reset'
-  a.links.memberRestarted('b', 8)
+  a.links.onMemberRestarted('b', 8)
   assert.equal(await list(), 'c3,c4,c5,?b,?d')
 })
 
@@ -185,7 +185,7 @@ test('reports at once a restart, and a process that leaves its share', async () 
   await b.link.close()
   b.answer = 'silence'
   await events()
-  a.links.memberRestarted('b', 8)
+  a.links.onMemberRestarted('b', 8)
   assert.equal(await events(), 't')
 })
 

@@ -57,7 +57,7 @@ class MadeUpMachine {
   }
 
   /** Polls or checks once a second for this number of seconds. Returns the changes that were reported. */
-  async check(seconds: number, how: 'poll' | 'check' | 'onLoss' = 'poll'): Promise<string[]> {
+  async check(seconds: number, how: 'poll' | 'scan' | 'onLoss' = 'poll'): Promise<string[]> {
     this.reported.length = 0
     for (let i = 0; i < seconds; i++) {
       this.#now += 1_000
@@ -163,7 +163,7 @@ test('reports addresses that come and go beside its own, also if the options fix
     assert.deepEqual(await machine.check(60), [])
     assert.deepEqual(machine.besides.splice(0), ['10.0.0.3', '10.0.0.100'])
     machine.addresses = { eth0: '10.0.0.3' }
-    await machine.check(1, 'check')
+    await machine.check(1, 'scan')
     assert.deepEqual(machine.besides, ['10.0.0.3'])
   }
 })

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { checkOptions } from '../../../../src/options/options.ts'
+import { validateOptions } from '../../../../src/options/options.ts'
 import {
   addressToAdvertise,
   addressToBind,
@@ -284,7 +284,7 @@ test('refuses names of interfaces if the system does not list them', async () =>
 
 test('never advertises an unspecified address', async () => {
   for (const advertise of ['0.0.0.0', '0.0.0.0:9000', '::', '[::]:9000', '[::ffff:0.0.0.0]:9000']) {
-    const { advertiseIp, bindIp, advertisePort } = checkOptions({ advertise, bind: '0.0.0.0' }, 'a')
+    const { advertiseIp, bindIp, advertisePort } = validateOptions({ advertise, bind: '0.0.0.0' }, 'a')
     assert.equal((await addressToAdvertise({ advertiseIp, bindIp }, two)).ip, '10.1.2.3')
     assert.equal(advertisePort, advertise.endsWith(':9000') ? 9000 : 0)
   }

@@ -14,7 +14,7 @@ import { utf8 } from '../../../support/text.ts'
 function createFiles(t: TestContext) {
   const folder = folderOf(t)
   const files: FileRequests = new FileRequests((operation) => disk.run(operation))
-  const disk = new DiskFiles((number, outcome) => files.finished(number, outcome))
+  const disk = new DiskFiles((number, outcome) => files.onFinished(number, outcome))
   const done = (run: (done: (outcome: FileOutcome) => void) => void) => new Promise<FileOutcome>(run)
   return { folder, files, disk, done, path: join(folder, 'file') }
 }

@@ -9,8 +9,8 @@ test('warns once that the process is short of CPU time, whatever the slow turns 
     (_level, text) => lines.push(text),
   )
   t.after(() => metrics.stop())
-  metrics.turn(0, 54, { type: 'stream-connected' })
-  metrics.turn(100, 200, { type: 'packet' })
+  metrics.onTurn(0, 54, { type: 'stream-connected' })
+  metrics.onTurn(100, 200, { type: 'packet' })
   assert.equal(lines.length, 1)
   assert.match(lines[0], /^this process is short of CPU time/)
 })

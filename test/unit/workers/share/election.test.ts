@@ -63,7 +63,7 @@ test('a process that has failed to run the member backs off', () => {
   const election = new Election()
   let now = 0
   for (const pause of [1_500, 3_000, 6_000, 12_000, 24_000, 24_000]) {
-    election.failed(now)
+    election.onFailed(now)
     now += pause
     assert.deepEqual(
       [now - 1, now].map((at) => election.next(self(), [], at)),

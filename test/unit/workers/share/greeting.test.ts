@@ -7,13 +7,13 @@ import { type TestContext, test } from 'node:test'
 import { emptyDelivery } from '../../../../src/cluster/events/event-queue.ts'
 import { Mirror } from '../../../../src/cluster/members/mirror.ts'
 import type { ToFacade } from '../../../../src/mail/mail.ts'
-import { checkOptions } from '../../../../src/options/options.ts'
+import { validateOptions } from '../../../../src/options/options.ts'
 import { deferred } from '../../../../src/util/deferred.ts'
-import { countRecords } from '../../../../workers/share/checks/packed.ts'
 import { Greeting } from '../../../../workers/share/greeting.ts'
 import type { HostConnection } from '../../../../workers/share/host-connection.ts'
 import { CLOCKS_BYTES } from '../../../../workers/share/mail.ts'
 import { crashMemoryOf } from '../../../../workers/share/member-state.ts'
+import { countRecords } from '../../../../workers/share/validation/packed.ts'
 import { placeholderOf } from '../../../../workers/share/waiting.ts'
 import { helloOf, SELF } from '../../../support/actors/lone-host.ts'
 import { framesOf } from '../../../support/fake-socket.ts'
@@ -23,7 +23,7 @@ import { onWindows } from '../../../support/platform.ts'
 const skip = onWindows('Unix sockets')
 const replica = { memory: crashMemoryOf(new Uint8Array(0)).buffer.slice(), overrides: {}, processes: 1 }
 const BEGIN = { type: 'begin', self: SELF, replica }
-const [RECORD] = placeholderOf(checkOptions({ nodeName: 'web' }, 'host'), SELF, { a: 'b' }).buffers
+const [RECORD] = placeholderOf(validateOptions({ nodeName: 'web' }, 'host'), SELF, { a: 'b' }).buffers
 
 const mail = (content: object) => ({ type: 'mail', mail: content, clocks: new Uint8Array(CLOCKS_BYTES) })
 const events = (changes: object) =>

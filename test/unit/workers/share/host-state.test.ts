@@ -68,7 +68,7 @@ describe('admission', () => {
 
   test('a process of 0.3.0 is asked to retry', () => {
     const host = new LoneHost()
-    host.state.hello(1, { version: '0.1.0', pid: 2, nodeName: 'web', label: '', tags: {} })
+    host.state.onHello(1, { version: '0.1.0', pid: 2, nodeName: 'web', label: '', tags: {} })
     assert.deepEqual([host.states(1), host.disconnected], [['later'], [1]])
   })
 
@@ -78,7 +78,7 @@ describe('admission', () => {
     host.hello(1, { tags: a })
     host.hello(2, { tags: b })
     assert.deepEqual([host.states(2), host.published], [['wait'], [a]])
-    host.state.disconnected(1)
+    host.state.onDisconnected(1)
     assert.deepEqual(
       [host.states(2), host.published],
       [
@@ -91,7 +91,7 @@ describe('admission', () => {
   test('nobody attaches to a member that leaves or closes', () => {
     const [leaving, closing] = [new LoneHost(), new LoneHost()]
     leaving.command(HOST_ID, LEAVE)
-    closing.state.closing()
+    closing.state.onClosing()
     for (const host of [leaving, closing]) {
       host.hello(1)
       assert.deepEqual(host.states(1), ['later'])
@@ -118,7 +118,7 @@ describe('routing', () => {
   test('messages of the actors reach their process, with the clocks', () => {
     const host = new LoneHost()
     host.hello(1)
-    host.crash.memory.note(1, 2, 3, 4)
+    host.crash.memory.saveNumbers(1, 2, 3, 4)
     const mirror = { type: 'mirror', seq: 1, through: 1, bytes: new Uint8Array(0) } as const
     assert.deepEqual([host.state.route(mirror), host.state.route(mirror, 1)], [false, true])
     assert.equal(host.state.route({ type: 'watchers', ip: '', wanted: [] }, 1), false)
@@ -153,7 +153,7 @@ describe('routing', () => {
       ],
     )
     host.asked.length = 0
-    host.state.disconnected(1)
+    host.state.onDisconnected(1)
     assert.deepEqual(host.asked, [
       { type: 'query-close', query: open },
       { type: 'end-pings', reader },
@@ -169,7 +169,7 @@ describe('routing', () => {
       host.command(1, { type: 'next-pings', reader: 1 })
       host.reply('query', reply)
       host.reply('next-pings', reply)
-      host.state.disconnected(1)
+      host.state.onDisconnected(1)
       assert.deepEqual([host.count('query-close'), host.count('end-pings')], reply.ok ? [1, 1] : [0, 0])
     }
   })
@@ -191,9 +191,9 @@ describe('routing', () => {
   test('a malformed command is rejected, and a malformed message before the hello disconnects', () => {
     const host = new LoneHost()
     host.hello(1)
-    host.state.malformed(1)
-    host.state.malformed(1, 7)
-    host.state.malformed(2, 8)
+    host.state.onMalformed(1)
+    host.state.onMalformed(1, 7)
+    host.state.onMalformed(2, 8)
     assert.deepEqual(
       host.got(1, 'reply').map(({ commandId, reply }) => [commandId, !reply.ok && reply.error.code]),
       [[7, 'ERR_INVALID_ARGUMENT']],
@@ -204,7 +204,7 @@ describe('routing', () => {
   test('the lifeline of a process is watched only if its last connection ends without a goodbye', () => {
     const host = new LoneHost()
     const watchedAfter = (id: number) => {
-      host.state.disconnected(id)
+      host.state.onDisconnected(id)
       return [...host.lifelines.keys()]
     }
     host.hello(1)
@@ -226,7 +226,7 @@ describe('routing', () => {
     assert.equal(replicas().at(-1)?.processes, 2)
     host.command(2, override({ role: 'db' }))
     assert.deepEqual(replicas().at(-1)?.overrides, { role: 'db' })
-    host.crash.memory.keys([new Uint8Array(16)])
+    host.crash.memory.saveKeys([new Uint8Array(16)])
     host.pass(1_000)
     assert.deepEqual([replicas().length, replicas().at(-1)?.memory], [4, host.crash.buffer.slice()])
   })
@@ -382,7 +382,7 @@ describe('leave', () => {
     host.command(HOST_ID, LEAVE)
     host.command(2, LEAVE)
     assert.equal(host.count('leave'), 0)
-    host.state.disconnected(1)
+    host.state.onDisconnected(1)
     assert.equal(host.count('leave'), 1)
   })
 })
@@ -430,7 +430,7 @@ describe('links', () => {
     host.hello(5, { linkId: 15, protocol: PROTOCOL - 1 })
     host.state.receive(1, { type: 'goodbye' })
     host.command(2, LEAVE)
-    for (const id of [1, 2, 3, 4, 5]) host.state.disconnected(id)
+    for (const id of [1, 2, 3, 4, 5]) host.state.onDisconnected(id)
     assert.deepEqual(listed(host), [
       [13, undefined],
       [14, undefined],
@@ -487,7 +487,7 @@ describe('links', () => {
     const close = (stream: number) =>
       host.state.receive(1, { type: 'relay', mail: { type: 'link-close', stream } })
     close(1)
-    host.state.closing()
+    host.state.onClosing()
     close(2)
     assert.deepEqual(host.relayed, [{ type: 'link-close', stream: 1 }])
   })

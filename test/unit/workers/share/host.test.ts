@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { type TestContext, test } from 'node:test'
 import { newCrashMemory } from '../../../../src/gossip/crash-memory.ts'
-import { checkOptions } from '../../../../src/options/options.ts'
+import { validateOptions } from '../../../../src/options/options.ts'
 import type { Placement } from '../../../../workers/runtime/placement.ts'
 import { BUILD } from '../../../../workers/share/handshake.ts'
 import { Host } from '../../../../workers/share/host.ts'
@@ -14,7 +14,7 @@ import { bytesOf, FakeSocket } from '../../../support/fake-socket.ts'
 import { folderOf } from '../../../support/local.ts'
 import { onWindows } from '../../../support/platform.ts'
 
-const settings = checkOptions({ share: 'web', nodeName: 'web' }, 'host')
+const settings = validateOptions({ share: 'web', nodeName: 'web' }, 'host')
 
 function hostOf(t: TestContext, build = BUILD) {
   const share = { location: folderOf(t, 'share-'), tags: {}, id: 'a-1', build }

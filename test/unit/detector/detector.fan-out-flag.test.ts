@@ -1,25 +1,25 @@
-/** A marked packet went to all members, unless the network loses datagrams. */
+/** A flagged packet went to all members, unless the network loses datagrams. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { eachMessage, isFannedOut } from '../../../src/mail/message-batches.ts'
 import { makeCompound } from '../../../src/wire/framing/packet.ts'
-import { FAN_OUT_MARK } from '../../../src/wire/messages/fan-out-mark.ts'
+import { FAN_OUT_FLAG } from '../../../src/wire/messages/fan-out-flag.ts'
 import { writeAck } from '../../../src/wire/messages/pings.ts'
 import { LoneDetector } from '../../support/actors/detector-alone.ts'
 import { userEvent } from '../../support/actors/gossip-alone.ts'
 
-test('ignores the fan-out mark after a probe was acknowledged only over TCP', () => {
+test('ignores the fan-out flag after a probe was acknowledged only over TCP', () => {
   const lone = new LoneDetector()
   lone.peers(1)
   const [{ seqNo }] = lone.nextProbe()
   lone.advance(600)
   lone.mail({ type: 'ping-stream-data', seqNo, bytes: writeAck(seqNo, null) })
   lone.advance(600)
-  lone.receive(makeCompound([FAN_OUT_MARK, userEvent('a', 1)]))
+  lone.receive(makeCompound([FAN_OUT_FLAG, userEvent('a', 1)]))
   lone.advance(10)
-  const marks: boolean[] = []
+  const flags: boolean[] = []
   for (const mail of lone.toGossip)
     if (mail.type === 'messages')
-      eachMessage(mail.bytes, (bytes, start) => marks.push(isFannedOut(bytes, start)))
-  assert.deepEqual(marks, [false])
+      eachMessage(mail.bytes, (bytes, start) => flags.push(isFannedOut(bytes, start)))
+  assert.deepEqual(flags, [false])
 })

@@ -1,18 +1,18 @@
 /**
  * The field `P` of alive messages, members in a state, and join intents. It tells the processes of
- * one member apart. Only the member itself makes a mark, and others pass it on.
+ * one member apart. Only the member itself makes a stamp, and others pass it on.
  */
 import { Reader } from '../msgpack/reader.ts'
 import type { Writer } from '../msgpack/writer.ts'
 
-export interface ProcessMark {
+export interface ProcessStamp {
   /** Never 0. The processes of a share have the ID of the first one. */
   id: number
   /** Later than that of all earlier processes: see `isLater`. */
   generation: number
   /** Earlier processes have used all lower incarnations, as far as this one has detected. */
   since: number
-  /** The member's incarnation when it made this mark. */
+  /** The member's incarnation when it made this stamp. */
   incarnation: number
   isShared: boolean
 }
@@ -26,19 +26,19 @@ export function isLater(generation: number, other: number): boolean {
   return ((generation - other) | 0) > 0
 }
 
-/** Checks and skips a mark. Returns its offset for `markAt`. Throws Malformed. */
-export function skipMark(reader: Reader): number {
+/** Checks and skips a stamp. Returns its offset for `stampAt`. Throws Malformed. */
+export function skipStamp(reader: Reader): number {
   const { at } = reader
   for (let left = reader.array(); left > 0; left--) reader.uint(U32)
   return at
 }
 
-/** The mark at an offset from `skipMark`; undefined for offset 0, or if it is incomplete. */
-export function markAt(bytes: Uint8Array, at: number): ProcessMark | undefined {
+/** The stamp at an offset from `skipStamp`; undefined for offset 0, or if it is incomplete. */
+export function stampAt(bytes: Uint8Array, at: number): ProcessStamp | undefined {
   if (at === 0) return undefined
   const reader = READER.reset(bytes, at)
   const count = reader.array()
-  const mark =
+  const stamp =
     count < MIN_NUMBERS
       ? undefined
       : {
@@ -49,14 +49,14 @@ export function markAt(bytes: Uint8Array, at: number): ProcessMark | undefined {
           isShared: count > MIN_NUMBERS && reader.uint(U32) === 1,
         }
   reader.release()
-  return mark?.id === 0 ? undefined : mark
+  return stamp?.id === 0 ? undefined : stamp
 }
 
-export function writeMark(writer: Writer, mark: ProcessMark): void {
-  writer.array(MIN_NUMBERS + Number(mark.isShared))
-  writer.uint(mark.id)
-  writer.uint(mark.generation)
-  writer.uint(mark.since)
-  writer.uint(mark.incarnation)
-  if (mark.isShared) writer.uint(1)
+export function writeStamp(writer: Writer, stamp: ProcessStamp): void {
+  writer.array(MIN_NUMBERS + Number(stamp.isShared))
+  writer.uint(stamp.id)
+  writer.uint(stamp.generation)
+  writer.uint(stamp.since)
+  writer.uint(stamp.incarnation)
+  if (stamp.isShared) writer.uint(1)
 }

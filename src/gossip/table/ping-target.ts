@@ -1,8 +1,8 @@
-import type { Call } from '../../mail/mail.ts'
+import type { PingTarget } from '../../mail/mail.ts'
 import type { MemberTable } from './member-table.ts'
 
-/** A call by a direct ping alone. */
-export function callOf(members: MemberTable, row: number): Call {
+/** The member in this row, as the target of a direct ping over UDP alone. */
+export function pingTargetOf(members: MemberTable, row: number): PingTarget {
   return {
     row,
     instance: members.instance.get(row),

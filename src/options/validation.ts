@@ -1,6 +1,6 @@
 /**
- * Checks that several options and calls share. Those of options throw InvalidOption, those of
- * calls InvalidArgument.
+ * Validation that several options and calls share. An invalid option causes InvalidOption, and an
+ * invalid argument of a call InvalidArgument.
  */
 import { InvalidArgument, InvalidOption } from '../errors/errors.ts'
 import { encodeSendable } from '../mail/sendable.ts'
@@ -98,7 +98,10 @@ function bytesOf(call: string, value: unknown): Uint8Array {
 }
 
 /** Checks the arguments of `forceLeave()`, and applies the defaults of its options. */
-export function checkForceLeave(name: unknown, options: { prune?: boolean | undefined }): { prune: boolean } {
+export function validateForceLeave(
+  name: unknown,
+  options: { prune?: boolean | undefined },
+): { prune: boolean } {
   if (typeof name !== 'string') throw new InvalidArgument('forceLeave: the name must be a string')
   assertKnownOptions('forceLeave', options, ['prune'])
   return { prune: Boolean(options.prune) }

@@ -8,14 +8,14 @@ import { isActive, NODE_STATE } from '../../gossip/table/protocol-rules.ts'
 import { Counters } from '../../util/counters.ts'
 import type { Transition } from '../node/application.ts'
 import type { SimulatedNode } from '../node/node.ts'
-import { EventChecks, InvariantBroken } from './events.ts'
-import { nameOf, type TableChange, TableChecks } from './member-table.ts'
+import { EventInvariants, InvariantBroken } from './events.ts'
+import { nameOf, type TableChange, TableInvariants } from './member-table.ts'
 
 const HELD_NAMES = Object.fromEntries(Object.entries(NODE_STATE).map(([name, number]) => [number, name]))
 
-interface ProcessChecks {
-  host: EventChecks
-  table: TableChecks
+interface ProcessInvariants {
+  host: EventInvariants
+  table: TableInvariants
   /**
    * The highest incarnation in the table, by name and address. Events about a member can still
    * arrive after the table has forgotten it.
@@ -28,8 +28,8 @@ interface ProcessChecks {
 type Clocks = readonly number[]
 const NO_CLOCKS: Clocks = [0, 0, 0]
 
-export class InvariantChecks {
-  readonly #lives = new Map<SimulatedNode, ProcessChecks>()
+export class Invariants {
+  readonly #lives = new Map<SimulatedNode, ProcessInvariants>()
   /** The address and tags that each member has announced, by name and incarnation. */
   readonly #announced = new Map<string, string>()
   /** Names with more than one process. These can announce different things with one incarnation. */
@@ -48,7 +48,7 @@ export class InvariantChecks {
     const { name, settings } = node
     if (this.#names.has(name)) this.#reused.add(name)
     this.#names.add(name)
-    const table = new TableChecks(
+    const table = new TableInvariants(
       name,
       () => node.mayLeave,
       (rule, change) => {
@@ -56,7 +56,7 @@ export class InvariantChecks {
       },
       (change) => this.#onChange(node, change),
     )
-    const host = new EventChecks(settings.gossipToTheDeadTime)
+    const host = new EventInvariants(settings.gossipToTheDeadTime)
     this.#lives.set(node, { host, table, highest: new Map(), clocks: NO_CLOCKS })
   }
 
@@ -65,7 +65,7 @@ export class InvariantChecks {
     const { inside } = node
     const life = this.#lives.get(node)
     if (inside === undefined || life === undefined) return
-    life.table.check(inside.gossip.context.members)
+    life.table.verify(inside.gossip.context.members)
     const before = life.clocks
     const clocks = Object.values(inside.gossip.context.lamport).map(({ time }) => time)
     if (clocks.some((time, i) => time < before[i] || !Number.isSafeInteger(time))) {
@@ -79,7 +79,7 @@ export class InvariantChecks {
   onTransition(node: SimulatedNode, transition: Transition): void {
     const life = this.#lives.get(node)
     this.sometimes.add(`host: ${transition.kind}`)
-    life?.host.check(transition)
+    life?.host.verify(transition)
     const { member } = transition
     const holding = member && life?.table.of(member.name)
     if (member === undefined || holding === undefined) return
@@ -91,7 +91,7 @@ export class InvariantChecks {
   }
 
   /** The table after the last turn, and the events of the application. */
-  life(node: SimulatedNode): ProcessChecks | undefined {
+  life(node: SimulatedNode): ProcessInvariants | undefined {
     return this.#lives.get(node)
   }
 

@@ -59,7 +59,7 @@ const EVENTS: Partial<Record<Transition['kind'], number>> = {
 }
 
 /** Checks the transitions of one process. */
-export class EventChecks {
+export class EventInvariants {
   readonly #seen = new Map<string, Seen>()
   readonly #events = new Set<string>()
   /** Members that a roll call has failed, and how many of their returns are still to be seen. */
@@ -81,12 +81,12 @@ export class EventChecks {
     this.#localVerdicts.set(name, (this.#localVerdicts.get(name) ?? 0) + 1)
   }
 
-  check(transition: Transition): void {
-    if (transition.kind === 'user' || transition.kind === 'query') this.#checkOnce(transition)
-    else this.#checkMember(transition)
+  verify(transition: Transition): void {
+    if (transition.kind === 'user' || transition.kind === 'query') this.#verifyOnce(transition)
+    else this.#verifyMember(transition)
   }
 
-  #checkOnce(transition: Transition): void {
+  #verifyOnce(transition: Transition): void {
     const { kind, name, detail } = transition
     const what = `${kind} ${name} ${detail}`
     if (this.#events.has(what))
@@ -94,7 +94,7 @@ export class EventChecks {
     this.#events.add(what)
   }
 
-  #checkMember(transition: Transition): void {
+  #verifyMember(transition: Transition): void {
     const { name, member, kind, at, observer } = transition
     if (member === undefined) return
     const before = this.#seen.get(name) ?? NEVER
@@ -108,7 +108,7 @@ export class EventChecks {
     }
     const { incarnation, status, address, port } = member
     const endpoint = `${address}:${port}`
-    if (before !== NEVER) this.#checkIncarnation(transition, before, endpoint, incarnation)
+    if (before !== NEVER) this.#verifyIncarnation(transition, before, endpoint, incarnation)
     const isGone = status === 'failed' || status === 'left'
     this.#seen.set(name, {
       incarnation,
@@ -126,7 +126,7 @@ export class EventChecks {
     })
   }
 
-  #checkIncarnation(transition: Transition, before: Seen, endpoint: string, incarnation: number): void {
+  #verifyIncarnation(transition: Transition, before: Seen, endpoint: string, incarnation: number): void {
     const { at, kind, name } = transition
     // memberlist can have forgotten the member and its incarnation.
     const wasGone = before.known === 'failed' || before.known === 'left'

@@ -3,7 +3,7 @@
  * also be new, from a member whose clock is behind. Only its origin can tell, so it is asked:
  *
  *     origin --- query ----------------------------> restarted member, which keeps it
- *            <-- check, with the clock and uptime --
+ *            <-- inquiry, with clock and uptime ----
  *            --- response, if the query is younger ->  handles the query
  *
  * Serf agents and members up to 0.5 do not respond, but their next query has a later time.
@@ -18,7 +18,11 @@ import {
   writeQuery,
   writeResponse,
 } from '../../wire/messages/queries.ts'
-import { type RestartCheck, readRestartCheck, writeRestartCheck } from '../../wire/messages/restart-check.ts'
+import {
+  type RestartInquiry,
+  readRestartInquiry,
+  writeRestartInquiry,
+} from '../../wire/messages/restart-inquiry.ts'
 import { Writer } from '../../wire/msgpack/writer.ts'
 import type { GossipContext } from '../context.ts'
 import type { DirectMessages } from './direct-messages.ts'
@@ -27,12 +31,12 @@ import type { DirectMessages } from './direct-messages.ts'
 export const QUERY_ID_RANGE = 2 ** 31
 /** Further queries are ignored until one of these has timed out. */
 const MAX_KEPT_QUERIES = 256
-const CHECK_NAME = new TextEncoder().encode('_serf_ping')
+const INQUIRY_NAME = new TextEncoder().encode('_serf_ping')
 
 interface KeptQuery {
   readonly lamportTime: number
   readonly id: number
-  readonly checkId: number
+  readonly inquiryId: number
   /**
    * When the query times out. Its origin then confirms it no more, so it can be forgotten without
    * the risk of handling it twice.
@@ -42,15 +46,15 @@ interface KeptQuery {
   message: Uint8Array | undefined
 }
 
-/** Parses a query as a restart check. Returns undefined for any other query. */
-export function restartCheckIn(query: QueryCursor): RestartCheck | undefined {
+/** Parses a query as a restart inquiry. Returns undefined for any other query. */
+export function restartInquiryIn(query: QueryCursor): RestartInquiry | undefined {
   const { bytes, flags, nameStart, nameEnd, payloadStart, payloadEnd } = query
   if (flags !== QUERY_FLAG.noBroadcast) return undefined
-  const isPing = isEqualRange(CHECK_NAME, 0, CHECK_NAME.length, bytes, nameStart, nameEnd)
-  return isPing ? readRestartCheck(bytes, payloadStart, payloadEnd) : undefined
+  const isPing = isEqualRange(INQUIRY_NAME, 0, INQUIRY_NAME.length, bytes, nameStart, nameEnd)
+  return isPing ? readRestartInquiry(bytes, payloadStart, payloadEnd) : undefined
 }
 
-export class RestartChecks {
+export class RestartInquiries {
   /** The last Lamport time from before the restart. */
   #lastTime = Number.NEGATIVE_INFINITY
   #restartedAt = 0
@@ -82,7 +86,7 @@ export class RestartChecks {
     this.#writer.reset().byte(MESSAGE.user)
     writeQuery(this.#writer, {
       lamportTime: this.#lastTime,
-      id: kept.checkId,
+      id: kept.inquiryId,
       address: self.address,
       port: self.port,
       source: self.name,
@@ -90,24 +94,24 @@ export class RestartChecks {
       flags: QUERY_FLAG.noBroadcast,
       relayFactor: 0,
       timeout: 0,
-      name: CHECK_NAME,
-      payload: writeRestartCheck({ ...kept, uptimeMs: clock.now - this.#restartedAt }),
+      name: INQUIRY_NAME,
+      payload: writeRestartInquiry({ ...kept, uptimeMs: clock.now - this.#restartedAt }),
     })
     this.#sendToOrigin(query)
   }
 
-  /** Responds to the check of another member: the query is newer than its restart. */
-  confirm(check: QueryCursor): void {
-    const { lamportTime, id } = check
+  /** Responds to the inquiry of another member: the query is newer than its restart. */
+  confirm(inquiry: QueryCursor): void {
+    const { lamportTime, id } = inquiry
     const response = { lamportTime, id, flags: 0, from: this.#context.self.name, payload: null }
     this.#writer.reset().byte(MESSAGE.user)
     writeResponse(this.#writer, response)
-    this.#sendToOrigin(check)
+    this.#sendToOrigin(inquiry)
   }
 
   /** Returns the query that a response confirms, once. */
   takeConfirmed({ id }: ResponseCursor): Uint8Array | undefined {
-    const kept = this.#kept.find(({ checkId }) => checkId === id)
+    const kept = this.#kept.find(({ inquiryId }) => inquiryId === id)
     const message = kept?.message
     if (kept !== undefined) kept.message = undefined
     return message
@@ -119,8 +123,8 @@ export class RestartChecks {
     const known = this.#kept.find((one) => one.lamportTime === lamportTime && one.id === id)
     if (known !== undefined || this.#kept.length === MAX_KEPT_QUERIES || !broadcasts.fits(message.length))
       return known
-    const checkId = random.below(QUERY_ID_RANGE)
-    const kept = { lamportTime, id, checkId, endsAt: clock.now + timeout, message: message.slice() }
+    const inquiryId = random.below(QUERY_ID_RANGE)
+    const kept = { lamportTime, id, inquiryId, endsAt: clock.now + timeout, message: message.slice() }
     this.#kept.push(kept)
     return kept
   }

@@ -1,13 +1,13 @@
 /**
- * The process of each member, by row: about 16 bytes for a member with a mark. A row gets its entry
+ * The process of each member, by row: about 16 bytes for a member with a stamp. A row gets its entry
  * at the first write, so Serf agents and the members of large simulations take one byte.
  */
 import { grownLength, NumberColumn } from '../../util/columns.ts'
-import type { ProcessMark } from '../../wire/messages/process-mark.ts'
+import type { ProcessStamp } from '../../wire/messages/process-stamp.ts'
 
 const FIRST_INCARNATION = 1
 
-export class ProcessMarks {
+export class ProcessStamps {
   /** By row. Entry 0 stands for all rows without one. */
   readonly #entry = new NumberColumn(0)
   #entries = 1
@@ -22,7 +22,7 @@ export class ProcessMarks {
     this.#listedAt.set(0, FIRST_INCARNATION)
   }
 
-  get(row: number): ProcessMark | undefined {
+  get(row: number): ProcessStamp | undefined {
     const entry = this.#entryOf(row)
     const id = this.#id.get(entry)
     if (id === 0) return undefined
@@ -37,25 +37,25 @@ export class ProcessMarks {
 
   /**
    * The incarnation at which the member was listed, if it is uncertain which process had it. 0 if
-   * that was the process of the mark.
+   * that was the process of the stamp.
    */
   listedAt(row: number): number {
     return this.#listedAt.get(this.#entryOf(row))
   }
 
-  set(row: number, mark: ProcessMark, listedAt: number): void {
+  set(row: number, stamp: ProcessStamp, listedAt: number): void {
     const entry = this.#entryOf(row) || this.#add(row)
-    this.#id.set(entry, mark.id)
-    this.#generation.set(entry, mark.generation)
-    this.#since.set(entry, mark.since)
-    this.#incarnation.set(entry, mark.incarnation)
-    this.#isShared.set(entry, Number(mark.isShared))
+    this.#id.set(entry, stamp.id)
+    this.#generation.set(entry, stamp.generation)
+    this.#since.set(entry, stamp.since)
+    this.#incarnation.set(entry, stamp.incarnation)
+    this.#isShared.set(entry, Number(stamp.isShared))
     this.#listedAt.set(entry, listedAt)
   }
 
-  /** The member is listed at an incarnation. Its mark counts only if it was made for that one. */
-  list(row: number, incarnation: number, mark?: ProcessMark): void {
-    if (mark?.incarnation === incarnation) return this.set(row, mark, 0)
+  /** The member is listed at an incarnation. Its stamp counts only if it was made for that one. */
+  list(row: number, incarnation: number, stamp?: ProcessStamp): void {
+    if (stamp?.incarnation === incarnation) return this.set(row, stamp, 0)
     if (this.#entryOf(row) === 0 && incarnation === FIRST_INCARNATION) return
     const entry = this.#entryOf(row) || this.#add(row)
     this.#id.set(entry, 0)

@@ -48,7 +48,7 @@ export interface TrialDialer {
   finished(link: Link): void
 }
 
-export class SilenceCheck {
+export class SilenceMonitor {
   readonly #context: LinkContext
   readonly #dialer: TrialDialer
   #trial: TrialLink | undefined

@@ -1,5 +1,5 @@
 /**
- * Checks of addresses, interfaces and files before the member starts. The library would find most
+ * Validation of addresses, interfaces and files before the member starts. The library would find most
  * errors too, but scripts rely on the messages of Serf's agent and their order.
  */
 import { lookup } from 'node:dns/promises'
@@ -64,7 +64,7 @@ async function resolveHost(address: string, what: string): Promise<HostPort> {
     const { host, port } = splitHostPort(address)
     if (host === '') return { host: WILDCARD_ADDRESS, port }
     if (isIP(host.split('%')[0]) !== 0 || host === 'auto' || isInterface(host)) return { host, port }
-    return { host: await addressOf(host), port }
+    return { host: await lookUpAddress(host), port }
   } catch (error) {
     throw new ConfigError(`${what}: ${error instanceof Error ? error.message : String(error)}`)
   }
@@ -75,7 +75,7 @@ async function resolveHost(address: string, what: string): Promise<HostPort> {
  * is where Go listens and connects for `localhost`. IPv6 is queried only as a fallback, because
  * some name servers never answer it.
  */
-async function addressOf(host: string): Promise<string> {
+async function lookUpAddress(host: string): Promise<string> {
   const ask = (family: 4 | 6) => lookup(host, { all: true, family })
   const found = await ask(4).catch(() => ask(6).catch(() => []))
   const best = found.find(({ address }) => !isLoopback(address)) ?? found[0]
@@ -86,7 +86,7 @@ async function addressOf(host: string): Promise<string> {
 /** The address to listen on. Rejects with the message of Go. */
 export async function listenAddress(address: string): Promise<{ host: string; port: number }> {
   const { host, port } = splitHostPort(address)
-  return { host: host === '' || isIP(host.split('%')[0]) !== 0 ? host : await addressOf(host), port }
+  return { host: host === '' || isIP(host.split('%')[0]) !== 0 ? host : await lookUpAddress(host), port }
 }
 
 function isUnspecified(host: string): boolean {
@@ -114,7 +114,7 @@ function onInterface(name: string, host: string, print: (text: string) => void):
  * Reads the files of the member, and logs their content in short. Throws ConfigError with the
  * message of Serf. `creates`: whether a missing snapshot is created.
  */
-export async function checkFiles(
+export async function validateFiles(
   { cluster }: AgentConfig,
   log: (text: string) => void,
   creates: boolean,
@@ -124,12 +124,14 @@ export async function checkFiles(
     if (Object.keys(cluster.tags ?? {}).length > 0)
       throw setup('Tags config not allowed while using tag files')
     if (existsSync(cluster.tagsFile))
-      log(`agent: Restored ${await tagsIn(cluster.tagsFile, setup)} tag(s) from ${cluster.tagsFile}`)
+      log(
+        `agent: Restored ${await validateTagsFile(cluster.tagsFile, setup)} tag(s) from ${cluster.tagsFile}`,
+      )
   }
   if (cluster.keyringFile !== undefined) {
     if ((cluster.encryptionKeys ?? []).length > 0)
       throw setup('Encryption key not allowed while using a keyring')
-    const count = await keysIn(cluster.keyringFile, setup)
+    const count = await validateKeyringFile(cluster.keyringFile, setup)
     log(`agent: Restored keyring with ${count} keys from ${cluster.keyringFile}`)
   }
   const creation = (reason: string) =>
@@ -141,15 +143,15 @@ export async function checkFiles(
   }
   if ((cluster.userEventSizeLimit ?? 0) > MAX_EVENT_BYTES)
     throw creation(`user event size limit exceeds limit of ${MAX_EVENT_BYTES} bytes`)
-  checkSnapshot(cluster, creation, log, creates)
+  validateSnapshot(cluster, creation, log, creates)
   for (const key of cluster.encryptionKeys ?? []) {
     const bytes = typeof key === 'string' ? Buffer.from(key, 'base64') : key
     if (!KEY_SIZES.includes(bytes.length)) throw creation(`Failed to create memberlist: ${KEY_SIZE_MESSAGE}`)
   }
 }
 
-async function tagsIn(path: string, setup: (reason: string) => ConfigError): Promise<number> {
-  const tags = await jsonIn(path, 'tags', setup)
+async function validateTagsFile(path: string, setup: (reason: string) => ConfigError): Promise<number> {
+  const tags = await readJson(path, 'tags', setup)
   if (
     typeof tags !== 'object' ||
     tags === null ||
@@ -161,9 +163,9 @@ async function tagsIn(path: string, setup: (reason: string) => ConfigError): Pro
   return Object.keys(tags).length
 }
 
-async function keysIn(path: string, setup: (reason: string) => ConfigError): Promise<number> {
+async function validateKeyringFile(path: string, setup: (reason: string) => ConfigError): Promise<number> {
   if (!existsSync(path)) throw setup(`stat ${path}: no such file or directory`)
-  const keys = await jsonIn(path, 'keyring', setup)
+  const keys = await readJson(path, 'keyring', setup)
   if (!Array.isArray(keys) || keys.some((key) => typeof key !== 'string'))
     throw setup('Failed to decode keyring file: it is not an array of strings')
   for (const key of keys) {
@@ -178,7 +180,7 @@ async function keysIn(path: string, setup: (reason: string) => ConfigError): Pro
 }
 
 /** At the start, a snapshot that cannot be written is an error. Later it is only reported. */
-function checkSnapshot(
+function validateSnapshot(
   { snapshotPath: path, rejoinAfterLeave = false }: AgentConfig['cluster'],
   creation: (reason: string) => ConfigError,
   log: (text: string) => void,
@@ -203,7 +205,7 @@ function hasLeft(path: string): boolean {
 /**
  * Reads the JSON of a tags or keyring file. Errors show no part of it, since it can contain keys.
  */
-async function jsonIn(
+async function readJson(
   path: string,
   file: 'tags' | 'keyring',
   setup: (reason: string) => ConfigError,

@@ -11,19 +11,19 @@ const SUSPECT_TICKS = { silent: 2, toRespond: 10 } as const
 /** A challenge queues behind unread responses, so its timeout includes their transfer at 32 kbit/s. */
 const MIN_BYTES_PER_TICK = 2_048
 
-export interface CheckedLink {
+export interface MonitoredLink {
   /** What the sender has not confirmed. */
   unreadBytes(): number
   /** Sends a frame that every version responds to. */
   challenge(): void
 }
 
-export class AbandonCheck {
-  readonly #link: CheckedLink
+export class AbandonMonitor {
+  readonly #link: MonitoredLink
   /** Until the sender must respond. */
   #ticksLeft = Number.POSITIVE_INFINITY
 
-  constructor(link: CheckedLink) {
+  constructor(link: MonitoredLink) {
     this.#link = link
   }
 
