@@ -9,15 +9,15 @@ import type { ActorEvents, Actors } from '../../src/cluster/environment.ts'
 import { emptyDelivery } from '../../src/cluster/events/event-queue.ts'
 import { ActorExited, ClusterLeft } from '../../src/errors/errors.ts'
 import type { Reply } from '../../src/mail/actor.ts'
-import type { Command } from '../../src/mail/commands.ts'
+import type { AcceptedEvent, Command } from '../../src/mail/commands.ts'
 import type { DeliveryControl, Self, ToFacade, ToRelay } from '../../src/mail/mail.ts'
 import type { Connection, Notice } from '../../src/mail/notices.ts'
 import { clearInterval, performance, setInterval, setTimeout } from '../../src/system/timers.ts'
 import { messageOf } from '../../src/util/error-text.ts'
+import { Fifo } from '../../src/util/fifo.ts'
 import type { LogLevel } from '../../src/util/log-limiter.ts'
 import { VERSION } from '../../src/util/version.ts'
 import type { Supervisor } from '../main-thread/supervisor.ts'
-import { AcceptedEvents, isAcceptedEvent } from './accepted-events.ts'
 import { CallQueue, type QueuedCall } from './call-queue.ts'
 import { DroppedMessages } from './dropped.ts'
 import { BUILD, type Hello, PROTOCOL } from './handshake.ts'
@@ -375,4 +375,30 @@ export class SharedActors implements Actors {
 
 function isTagsSet(value: unknown): value is TagsSet {
   return typeof value === 'object' && value !== null && 'own' in value
+}
+
+/** Beyond these limits the oldest events are dropped. Gossip has sent them long before. */
+const MAX_AGE_MS = 10_000
+const MAX_EVENTS = 1_024
+
+/**
+ * The latest events that an attached process has sent. If the host process is killed before it has
+ * broadcast them, they are given to the next one, with their original sequence numbers.
+ */
+class AcceptedEvents {
+  readonly #events = new Fifo<{ event: AcceptedEvent; at: number }>()
+
+  add(event: AcceptedEvent, now: number): void {
+    this.#events.push({ event, at: now })
+    while (this.#events.length > MAX_EVENTS || now - (this.#events.first?.at ?? now) > MAX_AGE_MS)
+      this.#events.shift()
+  }
+
+  get all(): AcceptedEvent[] {
+    return [...this.#events].map(({ event }) => event)
+  }
+}
+
+function isAcceptedEvent(value: unknown): value is AcceptedEvent {
+  return typeof value === 'object' && value !== null && 'lamportTime' in value && 'message' in value
 }

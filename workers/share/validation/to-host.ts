@@ -41,7 +41,7 @@ export const TO_HOST_LIMITS: FrameLimits = { mailBytes: 32 * 2 ** 20, jsonBytes:
 /** More tags than this never fit into the member's 512 bytes. */
 const MAX_HELLO_TAGS = MAX_TAGS_BYTES
 const MAX_HELLO_TEXT_CHARS = 1_024
-/** As in `accepted-events.ts`. */
+/** As in `shared-actors.ts`. */
 const MAX_RESENT_EVENTS = 1_024
 const MAX_FILTER_NODES = 65_536
 const MAX_QUERY_TIMEOUT_MS = 86_400_000
