@@ -32,13 +32,6 @@ export class RpcWriter extends Writer {
     this.append(bytes)
   }
 
-  /** A signed integer of at most 64 bits. Non-negative values are written as unsigned. */
-  int(value: number | bigint): void {
-    if (value >= 0) this.uint(value)
-    else if (value >= -32) this.byte(Number(value) & 0xff)
-    else this.#negative(BigInt(value))
-  }
-
   /** The key of a field. Its value comes next. */
   field(name: string): this {
     this.text(name)
@@ -64,12 +57,5 @@ export class RpcWriter extends Writer {
     const entries = Object.entries(tags)
     this.map(entries.length)
     for (const [name, value] of entries) this.field(name).text(value)
-  }
-
-  #negative(value: bigint): void {
-    const size = value >= -0x80n ? 1 : value >= -0x8000n ? 2 : value >= -0x8000_0000n ? 4 : 8
-    this.byte({ 1: 0xd0, 2: 0xd1, 4: 0xd2, 8: 0xd3 }[size])
-    for (let shift = 8 * (size - 1); shift >= 0; shift -= 8)
-      this.byte(Number((value >> BigInt(shift)) & 0xffn))
   }
 }

@@ -93,6 +93,16 @@ export class Writer {
     }
   }
 
+  /** An integer from -2^63 on in its shortest form. Values from 0 on are written as unsigned. */
+  int(value: number | bigint): void {
+    if (value >= 0) return this.uint(value)
+    if (value >= -32) return this.byte(Number(value) & 0xff)
+    const size = value >= -0x80 ? 1 : value >= -0x8000 ? 2 : value >= -0x8000_0000 ? 4 : 8
+    this.byte({ 1: 0xd0, 2: 0xd1, 4: 0xd2, 8: 0xd3 }[size])
+    for (let shift = 8 * (size - 1); shift >= 0; shift -= 8)
+      this.byte(Number((BigInt(value) >> BigInt(shift)) & 0xffn))
+  }
+
   /** A byte string with its header; nil for null. */
   raw(bytes: Uint8Array | null, start = 0, end = bytes?.length ?? 0): void {
     if (bytes === null) {
