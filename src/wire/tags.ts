@@ -64,10 +64,7 @@ export function decodeTags(meta: Uint8Array): Record<string, string> {
     return tags
   }
   const reader = new Reader().reset(meta, 1)
-  const text = () => {
-    reader.raw()
-    return decoder.decode(reader.rawBytes.subarray(reader.rawStart, reader.rawEnd))
-  }
+  const text = () => decoder.decode(reader.rawView())
   try {
     for (let left = reader.map(); left > 0; left--) {
       const name = text()

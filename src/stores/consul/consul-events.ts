@@ -51,14 +51,12 @@ function fieldsOf(payload: Uint8Array): Map<string, Uint8Array> | undefined {
   const fields = new Map<string, Uint8Array>()
   try {
     for (let left = reader.map(); left > 0; left--) {
-      reader.raw()
-      const name = textOf(reader.rawBytes.subarray(reader.rawStart, reader.rawEnd))
+      const name = textOf(reader.rawView())
       if (!FIELDS.some((field) => field === name)) {
         reader.skip()
         continue
       }
-      reader.raw()
-      fields.set(name, reader.rawBytes.slice(reader.rawStart, reader.rawEnd))
+      fields.set(name, reader.rawView().slice())
     }
     return fields
   } catch (error) {

@@ -269,9 +269,6 @@ function compressedFields(message: { algorithm: number; data: Uint8Array }, read
   COMPRESSED.begin(reader)
   for (let field = COMPRESSED.next(reader); field >= 0; field = COMPRESSED.next(reader)) {
     if (field === COMPRESSED_FIELD.Algo) message.algorithm = reader.uint(255)
-    else {
-      reader.raw()
-      message.data = reader.rawBytes.subarray(reader.rawStart, reader.rawEnd)
-    }
+    else message.data = reader.rawView()
   }
 }

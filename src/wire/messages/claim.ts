@@ -4,7 +4,7 @@
  */
 import type { RecordOffsets } from '../../util/member-slab.ts'
 import { MESSAGE } from '../message-types.ts'
-import { Malformed, type Reader, readMessage } from '../msgpack/reader.ts'
+import { BYTES_AS_LIST, Malformed, type Reader, readMessage } from '../msgpack/reader.ts'
 import type { Writer } from '../msgpack/writer.ts'
 import { indexesOf, keysOf, MEMBERLIST, PUSH_PULL_HEADER, PUSH_PULL_NODE, recordReader } from './fields.ts'
 import { type ProcessStamp, skipStamp, writeStamp } from './process-stamp.ts'
@@ -17,7 +17,6 @@ const MAX_PACKET_BYTES = 65_536
 /** The longest member name that is accepted from a peer. */
 export const MAX_PEER_NAME_BYTES = 1_024
 const LONG_WITNESS = new Malformed('a witness that is longer than any name')
-const BYTES_AS_LIST = new Malformed('bytes as a list of numbers')
 
 /**
  * The evidence that a process has exited, in a suspect or dead message: its connection to the

@@ -4,9 +4,9 @@
  * locates its parts, which are then merged in a different order.
  */
 import { SERF } from '../message-types.ts'
-import { Malformed, type Reader, readMessage } from '../msgpack/reader.ts'
+import { type Reader, readMessage } from '../msgpack/reader.ts'
 import type { Writer } from '../msgpack/writer.ts'
-import { readSequences, type SequenceSummary, view, writeSequences } from './event-repair.ts'
+import { readSequences, type SequenceSummary, writeSequences } from './event-repair.ts'
 import { indexesOf, keysOf, recordReader, SERF_MESSAGES, SLOT, SLOT_EVENT } from './fields.ts'
 import { type Origin, type UserEventCursor, writeOrigin } from './user-events.ts'
 
@@ -63,7 +63,7 @@ function stateField(index: StateIndex, field: number, reader: Reader): void {
   else if (field === STATE_FIELD.LTime) index.lamportTime = reader.lamportOrEndless()
   else if (field === STATE_FIELD.QueryLTime) index.queryTime = reader.lamportOrEndless()
   else if (field === STATE_FIELD.Streams) index.sequences = readSequences(reader)
-  else if (field === STATE_FIELD.Writer) index.from = view(reader)
+  else if (field === STATE_FIELD.Writer) index.from = reader.rawView()
   else if (field === STATE_FIELD.Events) {
     index.eventsCount = reader.array()
     index.eventsAt = reader.at
@@ -87,7 +87,6 @@ const SLOT_READER = recordReader(SLOT)
 const SLOT_FIELD = indexesOf(SLOT)
 const EVENT_READER = recordReader(SLOT_EVENT)
 const EVENT_FIELD = indexesOf(SLOT_EVENT)
-const BYTES_AS_LIST = new Malformed('a payload as a list of numbers')
 
 /**
  * A user event as offsets into the reader's bytes. It has no sequence number if it came from or
@@ -133,8 +132,7 @@ function slotEvent(reader: Reader, lamportTime: number): SlotEvent {
 }
 
 function slotText(event: SlotEvent, field: number, reader: Reader): void {
-  reader.raw()
-  if (reader.rawBytes !== reader.bytes) throw BYTES_AS_LIST
+  reader.rawInPlace()
   const { rawStart, rawEnd } = reader
   if (field === EVENT_FIELD.Name) {
     event.nameStart = rawStart

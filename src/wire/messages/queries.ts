@@ -3,12 +3,11 @@
  * writers' output is byte-identical to that of Serf 0.9.4.
  */
 import { SERF } from '../message-types.ts'
-import { Malformed, type Reader, readMessage } from '../msgpack/reader.ts'
+import { type Reader, readMessage } from '../msgpack/reader.ts'
 import type { Writer } from '../msgpack/writer.ts'
 import { DESTINATION, indexesOf, keysOf, recordReader, SERF_MESSAGES } from './fields.ts'
 
 const EMPTY = new Uint8Array(0)
-const BYTES_AS_LIST = new Malformed('bytes as a list of numbers')
 const NS_PER_MS = 1_000_000
 const U8 = 0xff
 const U16 = 0xffff
@@ -61,7 +60,7 @@ function queryFields(cursor: QueryCursor, reader: Reader): void {
 function queryField(cursor: QueryCursor, field: number, reader: Reader): void {
   switch (field) {
     case QUERY_FIELD.Addr:
-      raw(reader)
+      reader.rawInPlace()
       cursor.addressStart = reader.rawStart
       cursor.addressEnd = reader.rawEnd
       return
@@ -75,17 +74,17 @@ function queryField(cursor: QueryCursor, field: number, reader: Reader): void {
       cursor.filtersEnd = reader.at
       return
     case QUERY_FIELD.Name:
-      raw(reader)
+      reader.rawInPlace()
       cursor.nameStart = reader.rawStart
       cursor.nameEnd = reader.rawEnd
       return
     case QUERY_FIELD.Payload:
-      raw(reader)
+      reader.rawInPlace()
       cursor.payloadStart = reader.rawStart
       cursor.payloadEnd = reader.rawEnd
       return
     case QUERY_FIELD.SourceNode:
-      raw(reader)
+      reader.rawInPlace()
       cursor.sourceStart = reader.rawStart
       cursor.sourceEnd = reader.rawEnd
       return
@@ -137,7 +136,7 @@ function responseField(cursor: ResponseCursor, field: number, reader: Reader): v
   else if (field === RESPONSE_FIELD.ID) cursor.id = reader.uint(U32)
   else if (field === RESPONSE_FIELD.LTime) cursor.lamportTime = reader.lamport()
   else {
-    raw(reader)
+    reader.rawInPlace()
     if (field === RESPONSE_FIELD.From) {
       cursor.fromStart = reader.rawStart
       cursor.fromEnd = reader.rawEnd
@@ -178,7 +177,7 @@ function relayFields(cursor: RelayCursor, reader: Reader): void {
   for (let field = RELAY.next(reader); field >= 0; field = RELAY.next(reader)) {
     if (field === RELAY_FIELD.DestAddr) destinationFields(cursor, reader)
     else {
-      raw(reader)
+      reader.rawInPlace()
       cursor.nameStart = reader.rawStart
       cursor.nameEnd = reader.rawEnd
     }
@@ -192,7 +191,7 @@ function destinationFields(cursor: RelayCursor, reader: Reader): void {
   for (let field = fields.next(reader); field >= 0; field = fields.next(reader)) {
     if (field === DESTINATION_FIELD.Port) cursor.port = reader.uint(U16)
     else {
-      raw(reader)
+      reader.rawInPlace()
       if (field !== DESTINATION_FIELD.IP) continue
       cursor.addressStart = reader.rawStart
       cursor.addressEnd = reader.rawEnd
@@ -299,11 +298,4 @@ export function writeRelay(
   writer.key(DestName)
   writer.raw(relay.name)
   writer.append(relay.inner)
-}
-
-function raw(reader: Reader): void {
-  reader.raw()
-  // Go also accepts a list of numbers. No known peer writes one, and offsets into the message
-  // could not describe it.
-  if (reader.rawBytes !== reader.bytes) throw BYTES_AS_LIST
 }

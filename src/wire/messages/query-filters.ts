@@ -53,10 +53,7 @@ export function readFilters(bytes: Uint8Array): readonly Filter[] | undefined {
     const count = list.array()
     if (count > MAX_FILTERS) return undefined
     const items: Uint8Array[] = []
-    for (let i = 0; i < count; i++) {
-      list.raw()
-      items.push(list.rawBytes.subarray(list.rawStart, list.rawEnd))
-    }
+    for (let i = 0; i < count; i++) items.push(list.rawView())
     return items.map(readFilter)
   } catch (error) {
     if (error instanceof Malformed) return undefined
@@ -92,6 +89,5 @@ function readTagFilter(reader: Reader): Filter {
 }
 
 function text(reader: Reader): string {
-  reader.raw()
-  return UTF8.decode(reader.rawBytes.subarray(reader.rawStart, reader.rawEnd))
+  return UTF8.decode(reader.rawView())
 }

@@ -3,7 +3,7 @@
  * offsets into `bytes`.
  */
 import { SERF } from '../message-types.ts'
-import { Malformed, type Reader, readMessage } from '../msgpack/reader.ts'
+import { type Reader, readMessage } from '../msgpack/reader.ts'
 import { Writer } from '../msgpack/writer.ts'
 import { indexesOf, keysOf, recordReader, SERF_MESSAGES } from './fields.ts'
 import { type ProcessStamp, skipStamp, stampAt, writeStamp } from './process-stamp.ts'
@@ -90,9 +90,8 @@ function joinFields(intent: IntentCursor, reader: Reader): void {
 
 /** A copy, since the intent may wait for its alive message. Empty if it is too long for an address. */
 function addressField(reader: Reader) {
-  reader.raw()
-  const { rawBytes, rawStart, rawEnd } = reader
-  return rawEnd - rawStart > MAX_ADDRESS_BYTES ? EMPTY : Uint8Array.from(rawBytes.subarray(rawStart, rawEnd))
+  const address = reader.rawView()
+  return address.length > MAX_ADDRESS_BYTES ? EMPTY : Uint8Array.from(address)
 }
 
 export class UserEventCursor {
@@ -118,7 +117,6 @@ export class UserEventCursor {
 
 const EVENT = recordReader(SERF_MESSAGES.userEvent)
 const EVENT_FIELD = indexesOf(SERF_MESSAGES.userEvent)
-const BYTES_AS_LIST = new Malformed('a payload as a list of numbers')
 
 /** Reads the body of a user event; false if it is malformed. */
 export function readUserEvent(
@@ -151,10 +149,7 @@ function eventFields(cursor: UserEventCursor, reader: Reader): void {
 }
 
 function eventText(cursor: UserEventCursor, field: number, reader: Reader): void {
-  reader.raw()
-  // Go also accepts a list of numbers. No known peer writes one, and offsets into the message
-  // could not describe it.
-  if (reader.rawBytes !== reader.bytes) throw BYTES_AS_LIST
+  reader.rawInPlace()
   if (field === EVENT_FIELD.Name) {
     cursor.nameStart = reader.rawStart
     cursor.nameEnd = reader.rawEnd
