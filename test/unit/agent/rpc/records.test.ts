@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Packr } from 'msgpackr'
 import { RpcMalformed, RpcReader } from '../../../../src/agent/rpc/reader.ts'
-import { Fields, U64_MAX } from '../../../../src/agent/rpc/record-fields.ts'
+import { integerFrom, U64_MAX } from '../../../../src/agent/rpc/record-fields.ts'
 import * as records from '../../../../src/agent/rpc/records.ts'
 import { RpcWriter } from '../../../../src/agent/rpc/writer.ts'
 import fc from '../../../support/fast-check.ts'
@@ -107,7 +107,7 @@ const ANSWERS: Record<string, (writer: RpcWriter, body: unknown) => void> = {
   Event: (writer, body) => records.STREAM_RECORD.write(writer, records.STREAM_RECORD.read(body)),
   Num: (writer, body) => {
     writer.map(1)
-    writer.field('Num').int(new Fields(body, []).int('Num', 0, 1000))
+    writer.field('Num').int(records.JOINED.read(body))
   },
   Members: (writer, body) => records.MEMBERS.write(writer, records.MEMBERS.read(body)),
   Keys: (writer, body) => records.KEYS.write(writer, records.KEYS.read(body)),
@@ -164,17 +164,9 @@ test('rejects requests whose meaning is not certain', () => {
     7,
   ]
   for (const record of wrong) assert.throws(() => records.EVENT.read(record), RpcMalformed)
-  const numbers = new Fields(
-    new Map<string, unknown>([
-      ['N', 1.5],
-      ['M', -1],
-      ['B', 2n ** 64n],
-    ]),
-    [],
-  )
-  assert.throws(() => numbers.int('N', 0, 9), /integer from 0 to 9/)
-  assert.throws(() => numbers.long('M', 0n, U64_MAX), RpcMalformed)
-  assert.throws(() => numbers.long('B', 0n, U64_MAX), RpcMalformed)
+  assert.throws(() => integerFrom('N', 1.5, 0n, 9n), /integer from 0 to 9/)
+  assert.throws(() => integerFrom('M', -1, 0n, U64_MAX), RpcMalformed)
+  assert.throws(() => integerFrom('B', 2n ** 64n, 0n, U64_MAX), RpcMalformed)
 })
 
 test('keeps sequence numbers of 64 bits', () => {
