@@ -174,7 +174,8 @@ function publicName(raw: string, labels: Record<string, string>): { name: string
   return { name: isPublic ? bare : `folkmoot.${bare}`, labels }
 }
 
-function histogramValue(labels: MetricLabels, state: HistogramState): HistogramValue {
+/** @internal */
+export function histogramValue(labels: MetricLabels, state: HistogramState): HistogramValue {
   const { count, sum, min, max, counts } = state
   const buckets: { atMost: number; count: number }[] = []
   for (let bucket = 0; bucket < counts.length; bucket++) {

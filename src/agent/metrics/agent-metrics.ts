@@ -1,23 +1,14 @@
 /** Metrics of the agent itself, with the names of Serf: clients, requests and runs of scripts. */
-import type { HistogramValue, Metric } from '../../metrics/metrics.ts'
+import { type HistogramValue, histogramValue, type Metric } from '../../metrics/metrics.ts'
+import { Histogram } from '../../util/histogram.ts'
 import { type HandlerSpec, shownHandler } from '../event-filters.ts'
 
 /** Scripts with metrics of their own. Reloads could add new ones without end. */
 const MAX_SCRIPTS = 1_024
 
-interface Runs {
-  readonly handler: HandlerSpec
-  count: number
-  sum: number
-  min: number
-  max: number
-  /** Number of runs by the power of two above their duration in milliseconds. */
-  readonly buckets: Map<number, number>
-}
-
 export class AgentMetrics {
   readonly #counts = { 'agent.ipc.accept': 0, 'agent.ipc.command': 0 }
-  readonly #runs = new Map<string, Runs>()
+  readonly #runs = new Map<string, { readonly handler: HandlerSpec; readonly durations: Histogram }>()
 
   /** Counts a client, or a request after the handshake. */
   count(name: 'agent.ipc.accept' | 'agent.ipc.command'): void {
@@ -27,15 +18,10 @@ export class AgentMetrics {
   /** A script has run for this many milliseconds. */
   onScriptEnded(handler: HandlerSpec, ms: number): void {
     const key = `${shownHandler(handler)}\0${handler.script}`
-    const runs = this.#runs.get(key) ?? { handler, count: 0, sum: 0, min: ms, max: ms, buckets: new Map() }
+    const runs = this.#runs.get(key) ?? { handler, durations: new Histogram() }
     if (!this.#runs.has(key) && this.#runs.size >= MAX_SCRIPTS) return
     this.#runs.set(key, runs)
-    runs.count += 1
-    runs.sum += ms
-    runs.min = Math.min(runs.min, ms)
-    runs.max = Math.max(runs.max, ms)
-    const atMost = 2 ** Math.ceil(Math.log2(Math.max(ms, 2 ** -10)))
-    runs.buckets.set(atMost, (runs.buckets.get(atMost) ?? 0) + 1)
+    runs.durations.record(ms)
   }
 
   /**
@@ -52,7 +38,9 @@ export class AgentMetrics {
       names.set(name, count)
       return count === 1 ? name : `${name} ${count}`
     }
-    const values = [...this.#runs.values()].map((runs) => histogramOf(nameOf(runs.handler), runs))
+    const values = [...this.#runs.values()].map(({ handler, durations }) =>
+      histogramValue({ script: nameOf(handler) }, durations.state()),
+    )
     return [
       counter('agent.ipc.accept', 'RPC clients that connected.', accepted),
       counter('agent.ipc.command', 'Requests of RPC clients.', commands),
@@ -72,17 +60,4 @@ function invocations(values: HistogramValue[]): Metric {
     help: 'Duration of a handler script, in milliseconds.',
     values,
   }
-}
-
-function histogramOf(script: string, { buckets, handler: _, ...runs }: Runs): HistogramValue {
-  const sorted = [...buckets].sort(([a], [b]) => a - b).map(([atMost, count]) => ({ atMost, count }))
-  const at = (share: number) => {
-    let left = share * runs.count
-    for (const { atMost, count } of sorted) {
-      left -= count
-      if (left <= 0) return atMost
-    }
-    return runs.max
-  }
-  return { labels: { script }, ...runs, p50: at(0.5), p90: at(0.9), p99: at(0.99), buckets: sorted }
 }
