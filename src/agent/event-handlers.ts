@@ -9,6 +9,7 @@
  *           --> exit status, output --> log, response to a query
  */
 
+import { messageOf } from '../util/error-text.ts'
 import { printable } from '../util/printable.ts'
 import { formatIp } from '../wire/address.ts'
 import { type AgentEvent, type HandlerSpec, passes, shownHandler } from './event-filters.ts'
@@ -214,7 +215,7 @@ class RunQueue {
     if (failure !== '') environment.log('ERR', `agent: Error invoking script '${name}': ${failure}`)
     else if (event.kind === 'query' && output.length > 0) {
       await event.respond(output).catch((error: unknown) => {
-        const reason = error instanceof Error ? error.message : String(error)
+        const reason = messageOf(error)
         environment.log(
           'WARN',
           `agent: Failed to respond to query 'query: ${printable(event.name)}': ${reason}`,

@@ -3,6 +3,7 @@
 import type { FlagSpec, Flags } from '../agent/go/flags.ts'
 import { UsageError } from '../agent/go/flags.ts'
 import type { RpcClient } from '../agent/rpc/client.ts'
+import { messageOf } from '../util/error-text.ts'
 import { shownJson } from './printable.ts'
 
 /** The functions of the process that commands need. */
@@ -100,10 +101,6 @@ export async function attempt<Value>(what: string, call: Promise<Value>): Promis
   } catch (error) {
     throw new UsageError(`${what}: ${messageOf(error)}`)
   }
-}
-
-export function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error)
 }
 
 /** The output format from the flags. */

@@ -5,9 +5,10 @@
 
 import type { Flags } from '../agent/go/flags.ts'
 import { UsageError } from '../agent/go/flags.ts'
+import { messageOf } from '../util/error-text.ts'
 import { printable } from '../util/printable.ts'
 import { type DecodeOptions, decodePacket, decodeStream, stopsIn, type Tree, toJson } from '../wire/index.ts'
-import { type CliEnvironment, formatOf, messageOf } from './command.ts'
+import { type CliEnvironment, formatOf } from './command.ts'
 import { type Captured, readCapture } from './pcap.ts'
 import { printableJson } from './printable.ts'
 

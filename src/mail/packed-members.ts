@@ -7,6 +7,7 @@
  */
 
 import { copy, isEqualRange } from '../util/bytes.ts'
+import { longer } from '../util/columns.ts'
 import { EventReader, recordLength } from './event-records.ts'
 
 const INITIAL_ROWS = 16
@@ -145,14 +146,8 @@ export class PackedMembers {
   }
 
   #grow(rows: number): void {
-    const longer = Math.max(rows, this.#buffer.length * 2)
-    this.#buffer = grown(this.#buffer, longer)
-    this.#offset = grown(this.#offset, longer)
+    const length = Math.max(rows, this.#buffer.length * 2)
+    this.#buffer = longer(this.#buffer, new Uint32Array(length))
+    this.#offset = longer(this.#offset, new Uint32Array(length))
   }
-}
-
-function grown(column: Uint32Array, length: number): Uint32Array<ArrayBuffer> {
-  const longer = new Uint32Array(length)
-  longer.set(column)
-  return longer
 }

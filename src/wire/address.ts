@@ -93,7 +93,7 @@ function isDigits(text: string): boolean {
 }
 
 /** A decimal number up to `max`, without sign, spaces or leading zeros; otherwise -1. */
-function decimal(text: string, max: number): number {
+export function decimal(text: string, max: number): number {
   if (!isDigits(text) || text.length > 5 || (text.length > 1 && text[0] === '0')) return -1
   return Number(text) <= max ? Number(text) : -1
 }

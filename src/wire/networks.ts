@@ -2,7 +2,7 @@
  * Networks in CIDR notation: those that members may come from, and the special-purpose ranges of
  * RFC 6890.
  */
-import { isMapped, parseIp } from './address.ts'
+import { decimal, isMapped, parseIp } from './address.ts'
 
 const MAPPED_PREFIX_BYTES = 12
 
@@ -12,7 +12,7 @@ export class Networks {
 
   /** Skips invalid networks. Options have been validated by then. */
   constructor(texts: readonly string[]) {
-    this.#networks = texts.map(parseCidr).filter((network) => network !== undefined)
+    this.#networks = networks(...texts)
   }
 
   get isEmpty(): boolean {
@@ -91,15 +91,10 @@ export function parseCidr(text: string): Cidr | undefined {
   const [address, lengthText, ...more] = text.trim().split('/')
   if (lengthText === undefined || more.length > 0 || address.includes('%')) return undefined
   const bytes = parseIp(address)
-  const isDigits = lengthText.length >= 1 && lengthText.length <= 3 && [...lengthText].every(isDigit)
-  if (bytes === undefined || !isDigits || (lengthText.length > 1 && lengthText[0] === '0')) return undefined
+  if (bytes === undefined) return undefined
   const isMappedForm = bytes.length === 4 && address.includes(':')
-  const bits = Number(lengthText) - (isMappedForm ? MAPPED_BITS : 0)
+  const bits = decimal(lengthText, 128) - (isMappedForm ? MAPPED_BITS : 0)
   return bits >= 0 && bits <= 8 * bytes.length ? { bytes, bits } : undefined
-}
-
-function isDigit(letter: string): boolean {
-  return letter >= '0' && letter <= '9'
 }
 
 /** Whether the address from `start` to `end` lies in one of the networks. */

@@ -17,6 +17,7 @@ import { maxTagsBytes } from '../../src/options/encryption.ts'
 import type { Settings } from '../../src/options/options.ts'
 import { isEqual } from '../../src/util/bytes.ts'
 import { VERSION } from '../../src/util/version.ts'
+import { formatAddress } from '../../src/wire/address.ts'
 import { encodeTags } from '../../src/wire/tags.ts'
 import { type AbsenceEnvironment, AbsentProcesses } from './absent.ts'
 import { admissionOf } from './admission.ts'
@@ -244,9 +245,7 @@ export class HostState {
   /** Forwards a message of the actors. Returns false if it is for the host process itself. */
   route(mail: ToMainThread, slot = HOST_ID): boolean {
     if (mail.type === 'watchers') {
-      this.#seeds = mail.wanted.map(({ ip, port }) =>
-        ip.includes(':') ? `[${ip}]:${port}` : `${ip}:${port}`,
-      )
+      this.#seeds = mail.wanted.map(({ ip, port }) => formatAddress(ip, port))
       return false
     }
     const isQuery = mail.type === 'query-answers' || mail.type === 'query-ended'

@@ -7,6 +7,7 @@
  * While a request runs, nothing more is read from the connection.
  */
 
+import { messageOf } from '../../util/error-text.ts'
 import * as commands from '../commands/index.ts'
 import { type Caller, type Command, commandNamed } from '../rpc/commands.ts'
 import { HangUp, RpcError } from '../rpc/errors.ts'
@@ -169,10 +170,7 @@ export class RpcSession implements Caller {
     }
     const failed = (error: unknown) => {
       if (error instanceof HangUp) return this.#onFault(`Failed to evaluate request: ${error.message}`)
-      answer(
-        error instanceof Error ? error.message : String(error),
-        error instanceof RpcError ? error.body : undefined,
-      )
+      answer(messageOf(error), error instanceof RpcError ? error.body : undefined)
     }
     let outcome: unknown
     try {

@@ -4,6 +4,7 @@
  * are concatenated, and tags are overridden individually.
  */
 import { parseDuration } from '../../util/durations.ts'
+import { messageOf } from '../../util/error-text.ts'
 import { parseJson } from '../../util/json-text.ts'
 import { isSetting, SETTINGS, type SettingName } from './settings.ts'
 
@@ -115,7 +116,7 @@ function objectOf(text: string, wrong: (reason: string) => ConfigError): object 
   try {
     value = parseJson(firstValue(text))
   } catch (error) {
-    throw wrong(error instanceof Error ? error.message : String(error))
+    throw wrong(messageOf(error))
   }
   if (Array.isArray(value)) throw wrong("'' expected a map, got 'slice'")
   if (typeof value !== 'object' || value === null) throw wrong(`'' expected a map, got '${typeof value}'`)
@@ -180,7 +181,7 @@ export function durationOf(text: string, wrong: (reason: string) => ConfigError)
   try {
     return parseDuration(text)
   } catch (error) {
-    throw wrong(error instanceof Error ? error.message : String(error))
+    throw wrong(messageOf(error))
   }
 }
 

@@ -4,8 +4,9 @@
  */
 
 import type { ClusterOptions } from '../../options/options.ts'
+import { messageOf } from '../../util/error-text.ts'
 import { type HandlerSpec, isValid, parseHandler } from '../event-filters.ts'
-import { withPort as withDefaultPort } from '../go/addresses.ts'
+import { withPort } from '../go/addresses.ts'
 import type { Flags } from '../go/flags.ts'
 import { tagsOf } from '../go/flags.ts'
 import { LEVELS, type Level, levelOf } from '../log.ts'
@@ -171,9 +172,7 @@ function layersAt(path: string, files: ConfigFiles): ConfigLayer[] {
     try {
       text = files.read(file)
     } catch (error) {
-      throw new ConfigError(
-        `Error reading '${file}': ${error instanceof Error ? error.message : String(error)}`,
-      )
+      throw new ConfigError(`Error reading '${file}': ${messageOf(error)}`)
     }
     return readLayer(file, text)
   })
@@ -329,9 +328,4 @@ function logFormat(layer: ConfigLayer): 'text' | 'json' {
   const format = layer.text('log_format') || 'text'
   if (format === 'text' || format === 'json') return format
   throw new ConfigError(`Unknown log format: ${format}`)
-}
-
-/** Adds a port to an address without one: Serf's, if none is given. */
-export function withPort(address: string, port = DEFAULT_PORT): string {
-  return withDefaultPort(address, port)
 }

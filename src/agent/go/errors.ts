@@ -1,4 +1,5 @@
 /** System errors in the words of Go, since scripts compare whole lines of Serf's output. */
+import { messageOf } from '../../util/error-text.ts'
 
 const GO_MESSAGES: Readonly<Record<string, string>> = {
   EACCES: 'permission denied',
@@ -26,7 +27,7 @@ const CODES_WITHOUT_SYSCALL = new Set(['ETIMEDOUT', 'ENOTFOUND'])
  * errors keep their message.
  */
 export function goReason(error: unknown, call = ''): string {
-  const text = error instanceof Error ? error.message : String(error)
+  const text = messageOf(error)
   const code = error instanceof Error && 'code' in error ? String(error.code) : codeIn(text)
   if (!Object.hasOwn(GO_MESSAGES, code)) return text
   return call === '' || CODES_WITHOUT_SYSCALL.has(code) ? GO_MESSAGES[code] : `${call}: ${GO_MESSAGES[code]}`

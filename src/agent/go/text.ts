@@ -23,16 +23,11 @@ export function aligned(cells: readonly (readonly string[])[]): string {
   const lines = cells.map((row) =>
     row.map((cell, i) => (i === row.length - 1 ? cell : padded(cell, widths[i]))).join('  '),
   )
-  return trimmed(lines.join('\n'))
+  return lines.join('\n').trim()
 }
 
 function padded(cell: string, width: number): string {
   return cell + ' '.repeat(width - [...cell].length)
-}
-
-/** Trims whitespace like Go's `strings.TrimSpace`. */
-export function trimmed(text: string): string {
-  return text.trim()
 }
 
 const JSON_ESCAPES: Readonly<Record<string, string>> = {

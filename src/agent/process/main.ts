@@ -10,6 +10,7 @@ import { join } from 'node:path'
 import { Cluster } from '../../cluster/cluster.ts'
 import type { ClusterOptions } from '../../options/options.ts'
 import { WITHOUT_LINKS } from '../../options/options.ts'
+import { messageOf } from '../../util/error-text.ts'
 import { decodeText } from '../../util/json-text.ts'
 import { Agent } from '../agent.ts'
 import { joinCluster } from '../commands/cluster-commands.ts'
@@ -207,7 +208,7 @@ class AgentProcess {
       }
       return true
     } catch (error) {
-      this.#console.print(error instanceof Error ? error.message : String(error), 'ERR')
+      this.#console.print(messageOf(error), 'ERR')
       return false
     }
   }
@@ -295,7 +296,7 @@ class AgentProcess {
     try {
       await agent.reload(config)
     } catch (error) {
-      this.#console.print(`Failed to update tags: ${error instanceof Error ? error.message : String(error)}`)
+      this.#console.print(`Failed to update tags: ${messageOf(error)}`)
     }
   }
 
@@ -356,7 +357,7 @@ function listenFailure(address: string, error: unknown): string {
 const SETUP_ERROR = /tags file|keyring|snapshot/i
 
 function startFailure(error: unknown): string {
-  const message = error instanceof Error ? error.message : String(error)
+  const message = messageOf(error)
   return SETUP_ERROR.test(message)
     ? `Failed to setup the Serf agent: ${message}`
     : `Failed to start the Serf agent: Error creating Serf: ${message}`

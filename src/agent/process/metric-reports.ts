@@ -4,6 +4,7 @@
  */
 import { hostname } from 'node:os'
 import type { Metric } from '../../metrics/metrics.ts'
+import { messageOf } from '../../util/error-text.ts'
 import type { AgentConfig } from '../config/config.ts'
 import { DUMP_INTERVAL_MS, Intervals } from '../metrics/metrics-dump.ts'
 import { SinkMetrics } from '../metrics/sink-metrics.ts'
@@ -35,7 +36,7 @@ export function telemetry(
       if (address !== '') sinks.push(open(address))
     } catch (error) {
       // Serf also runs with an invalid address.
-      logError(`agent: ${key} is ignored: ${error instanceof Error ? error.message : String(error)}`)
+      logError(`agent: ${key} is ignored: ${messageOf(error)}`)
     }
   }
   const endDump = keepForDump(sinks.length === 0 ? '' : hostname(), metrics)

@@ -5,6 +5,7 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { Socket } from 'node:net'
 import { join } from 'node:path'
+import { messageOf } from '../../util/error-text.ts'
 import { MAX_OUTPUT_BYTES, type Run } from '../event-handlers.ts'
 
 /**
@@ -84,10 +85,6 @@ export function runScript(
     child.stdin?.end(stdin)
     child.on('close', (code, signal) => end(failureOf(code, signal)))
   })
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error)
 }
 
 function killTree(child: ChildProcess): void {

@@ -8,6 +8,8 @@ import { isIP } from 'node:net'
 import { dirname } from 'node:path'
 import { interfacesWithAddresses, isInterface, whyUnlisted } from '../../../workers/network/interfaces.ts'
 import { readMemberFile } from '../../../workers/runtime/disk-files.ts'
+import { isUnspecified } from '../../options/addresses.ts'
+import { messageOf } from '../../util/error-text.ts'
 import { decodeText, parseJson } from '../../util/json-text.ts'
 import { parseAddress } from '../../wire/address.ts'
 import { isLoopback } from '../../wire/networks.ts'
@@ -66,7 +68,7 @@ async function resolveHost(address: string, what: string): Promise<HostPort> {
     if (isIP(host.split('%')[0]) !== 0 || host === 'auto' || isInterface(host)) return { host, port }
     return { host: await lookUpAddress(host), port }
   } catch (error) {
-    throw new ConfigError(`${what}: ${error instanceof Error ? error.message : String(error)}`)
+    throw new ConfigError(`${what}: ${messageOf(error)}`)
   }
 }
 
@@ -87,10 +89,6 @@ async function lookUpAddress(host: string): Promise<string> {
 export async function listenAddress(address: string): Promise<{ host: string; port: number }> {
   const { host, port } = splitHostPort(address)
   return { host: host === '' || isIP(host.split('%')[0]) !== 0 ? host : await lookUpAddress(host), port }
-}
-
-function isUnspecified(host: string): boolean {
-  return host === WILDCARD_ADDRESS || host === '::'
 }
 
 /** The address to bind: the given one if the interface has it, else its first one. */
@@ -216,6 +214,6 @@ async function readJson(
   try {
     return parseJson(decodeText(bytes))
   } catch (error) {
-    throw setup(`Failed to decode ${file} file: ${error instanceof Error ? error.message : error}`)
+    throw setup(`Failed to decode ${file} file: ${messageOf(error)}`)
   }
 }

@@ -1,7 +1,7 @@
 /** `info`, `rtt` and `version`. */
 
 import { UsageError } from '../../agent/go/flags.ts'
-import { goJson, goQuoted, sortedByKey, trimmed } from '../../agent/go/text.ts'
+import { goJson, goQuoted, sortedByKey } from '../../agent/go/text.ts'
 import type { RpcClient } from '../../agent/rpc/client.ts'
 import type { RpcCoordinate } from '../../agent/rpc/records.ts'
 import { attempt, type Command, FORMAT_FLAG, RPC_FLAGS, report, withAgent } from '../command.ts'
@@ -27,7 +27,7 @@ export const info: Command = {
         ...values.map(([key, value]) => `\t${shown(key, environment)} = ${shown(value, environment)}`),
       ])
       const json = groups.map(([group, values]): [string, unknown] => [group, Object.fromEntries(values)])
-      report(flags, environment, trimmed(lines.join('\n')), Object.fromEntries(json))
+      report(flags, environment, lines.join('\n').trim(), Object.fromEntries(json))
       return 0
     })
   },

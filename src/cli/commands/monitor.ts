@@ -4,13 +4,13 @@ import { UsageError } from '../../agent/go/flags.ts'
 import { goBytes, goNumber, goQuoted, sortedByKey } from '../../agent/go/text.ts'
 import type { RpcClient } from '../../agent/rpc/client.ts'
 import type { RpcMember, StreamRecord } from '../../agent/rpc/records.ts'
+import { messageOf } from '../../util/error-text.ts'
 import {
   attempt,
   type CliEnvironment,
   type Command,
   FORMAT_FLAG,
   formatOf,
-  messageOf,
   RPC_FLAGS,
   withAgent,
 } from '../command.ts'

@@ -12,6 +12,7 @@ import type { DispatchCommand } from '../../mail/commands.ts'
 import type { Logger } from '../../options/options.ts'
 import { responseOf } from '../../options/validation.ts'
 import { deferred } from '../../util/deferred.ts'
+import { messageOf } from '../../util/error-text.ts'
 import type { MainThread } from '../environment.ts'
 import type { QueryEvent } from '../event-types.ts'
 
@@ -73,7 +74,7 @@ export class OpenQueries {
     sent.catch((error: unknown) => {
       if (typeof error === 'object' && error !== null) this.#logged.add(error)
       const [name, source] = [query.name, query.source].map((text) => JSON.stringify(text))
-      const message = `query ${name} of ${source}: ${error instanceof Error ? error.message : error}`
+      const message = `query ${name} of ${source}: ${messageOf(error)}`
       if (this.#logger !== undefined) this.#logger.warn(message)
       // A late or second response is normal, but these are faults of the application.
       else if (error instanceof InvalidArgument || error instanceof ResponseTooLarge)

@@ -1,5 +1,6 @@
 /** The tags file: a JSON object of strings, like that of Serf's agent (`writeTagsFile`). */
 import { withoutReservedTags } from '../../options/reserved-tags.ts'
+import { messageOf } from '../../util/error-text.ts'
 import { decodeText, parseJson } from '../../util/json-text.ts'
 import { encodeTags, MAX_TAGS_BYTES } from '../../wire/tags.ts'
 
@@ -16,7 +17,7 @@ export function readTags(
   try {
     content = parseJson(decodeText(file))
   } catch (error) {
-    return `it is not JSON: ${error instanceof Error ? error.message : error}`
+    return `it is not JSON: ${messageOf(error)}`
   }
   if (typeof content !== 'object' || content === null || Array.isArray(content)) return 'it is not an object'
   const entries: [string, string][] = []

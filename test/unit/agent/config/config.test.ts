@@ -1,9 +1,10 @@
 /** The configuration of the agent from files and flags. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type ConfigFiles, configure, withPort } from '../../../../src/agent/config/config.ts'
+import { type ConfigFiles, configure } from '../../../../src/agent/config/config.ts'
 import { ConfigError, readLayer } from '../../../../src/agent/config/config-files.ts'
 import { agentFlags } from '../../../../src/agent/config/settings.ts'
+import { withPort } from '../../../../src/agent/go/addresses.ts'
 import { parseFlags } from '../../../../src/agent/go/flags.ts'
 
 function filesOf(tree: Record<string, string>): ConfigFiles {
@@ -38,11 +39,11 @@ test("uses the defaults of Serf's agent", () => {
 })
 
 test('adds port 7946 to a bind address without a port', () => {
-  assert.equal(withPort('0.0.0.0'), '0.0.0.0:7946')
-  assert.equal(withPort('0.0.0.0:1234'), '0.0.0.0:1234')
-  assert.equal(withPort('[::1]'), '[::1]:7946')
-  assert.equal(withPort('::1'), '[::1]:7946')
-  assert.equal(withPort('[::1]:1'), '[::1]:1')
+  assert.equal(withPort('0.0.0.0', 7946), '0.0.0.0:7946')
+  assert.equal(withPort('0.0.0.0:1234', 7946), '0.0.0.0:1234')
+  assert.equal(withPort('[::1]', 7946), '[::1]:7946')
+  assert.equal(withPort('::1', 7946), '[::1]:7946')
+  assert.equal(withPort('[::1]:1', 7946), '[::1]:1')
 })
 
 test('decodes every key of a configuration file', () => {
