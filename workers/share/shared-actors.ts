@@ -10,6 +10,7 @@ import { emptyDelivery } from '../../src/cluster/events/event-queue.ts'
 import { ActorExited, ClusterLeft } from '../../src/errors/errors.ts'
 import type { Reply } from '../../src/mail/actor.ts'
 import type { AcceptedEvent, Command } from '../../src/mail/commands.ts'
+import { HeldCredit } from '../../src/mail/held-credit.ts'
 import type { DeliveryControl, Self, ToFacade, ToRelay } from '../../src/mail/mail.ts'
 import type { Connection, Notice } from '../../src/mail/notices.ts'
 import { clearInterval, performance, setInterval, setTimeout } from '../../src/system/timers.ts'
@@ -53,8 +54,8 @@ export class SharedActors implements Actors {
   readonly #queue = new CallQueue()
   readonly #dropped = new DroppedMessages('from-host')
   readonly #accepted = new AcceptedEvents()
-  /** The latest message of each type for the actors that are being searched for. */
-  readonly #credits = new Map<DeliveryControl['type'], DeliveryControl>()
+  /** For the actors that are being searched for. */
+  readonly #heldCredit = new HeldCredit()
   /** Mail of the links that these actors have accepted already. */
   #relayed: ToRelay[] = []
   #actors: HostConnection | Supervisor | undefined
@@ -147,8 +148,7 @@ export class SharedActors implements Actors {
 
   credit(mail: DeliveryControl): void {
     if (this.#actors !== undefined) this.#actors.credit(mail)
-    // Deliveries of earlier actors have the number 0.
-    else if (mail.type === 'folding' || mail.seq > 0) this.#credits.set(mail.type, mail)
+    else this.#heldCredit.add(mail)
   }
 
   relay(mail: ToRelay): void {
@@ -295,8 +295,7 @@ export class SharedActors implements Actors {
       this.#log('info', 'the shared member is available')
     }
     this.#waiting = undefined
-    for (const mail of this.#credits.values()) actors.credit(mail)
-    this.#credits.clear()
+    for (const mail of this.#heldCredit.takeAll()) actors.credit(mail)
     for (const mail of this.#relayed.splice(0)) actors.relay(mail)
     if (this.#death !== undefined) {
       actors.ask({ type: 'resend-events', events: this.#accepted.all }).catch(() => undefined)

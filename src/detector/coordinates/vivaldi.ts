@@ -36,7 +36,6 @@ export class Vivaldi {
   readonly #adjustments: number[]
   #nextAdjustment = 0
   #resets = 0
-  #zeroRoundTrips = 0
 
   /**
    * `random` returns uniform numbers in [0, 1), and is called only if two members have the same
@@ -60,10 +59,6 @@ export class Vivaldi {
     return this.#resets
   }
 
-  get zeroRoundTrips(): number {
-    return this.#zeroRoundTrips
-  }
-
   /** Number of peers with round trips. */
   get filters(): number {
     return this.#latencies.size
@@ -80,7 +75,6 @@ export class Vivaldi {
     const refusal = this.#refusal(other)
     if (refusal !== undefined) return refusal
     if (!(roundTrip >= 0 && roundTrip <= this.#rules.longestRoundTrip)) return 'round-trip'
-    if (roundTrip === 0) this.#zeroRoundTrips += 1
     const seconds = this.latencyFilter(peer, secondsOf(roundTrip))
     this.#updateVivaldi(other, seconds)
     this.#updateAdjustment(other, seconds)

@@ -79,7 +79,6 @@ test('rejects impossible round trips', () => {
   }
   assert.equal(client.filters, 0, 'the latency filter is not fed')
   assert.equal(client.observe('peer', other, 0), undefined)
-  assert.equal(client.zeroRoundTrips, 1)
 })
 
 test('returns distances in nanoseconds', () => {
