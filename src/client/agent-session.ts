@@ -19,10 +19,9 @@ import { type FolkmootError, isFolkmootError } from '../errors/errors.ts'
 import type { QueryAnswer, QueryRequest } from '../mail/commands.ts'
 import type { NetworkCoordinate } from '../mail/network-types.ts'
 import { messageOf } from '../util/error-text.ts'
+import { NS_PER_MS } from '../util/time.ts'
 
 type KeyOperation = KeysUnconfirmed['operation']
-
-const NS_PER_MS = 1_000_000
 
 /** An agent's statistics. Integers are numbers, as in the statistics of a Cluster. */
 export interface AgentStats {

@@ -2,6 +2,7 @@
 
 import type { MemberPath, NetworkCoordinate } from '../mail/network-types.ts'
 import { distance } from '../util/coordinate.ts'
+import { NS_PER_MS } from '../util/time.ts'
 import type { PathRecord } from './records.ts'
 
 /** The part of `Cluster` that is needed here. */
@@ -11,8 +12,6 @@ export interface CoordinateSource {
   coordinates(): Promise<ReadonlyMap<string, NetworkCoordinate>>
   paths(): Promise<readonly MemberPath[]>
 }
-
-const NS_PER_MS = 1_000_000
 
 export async function pathRecords(cluster: CoordinateSource): Promise<PathRecord[]> {
   // This rejects if coordinates are disabled.

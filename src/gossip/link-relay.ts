@@ -8,6 +8,7 @@ import type { LinkOpener } from '../mail/commands.ts'
 import { MAX_UNREAD_LINK_BYTES } from '../mail/link-window.ts'
 import type { FromRelay, SharedProcess, ToRelay } from '../mail/mail.ts'
 import { isEqual, textOf } from '../util/bytes.ts'
+import { NEVER } from '../util/time.ts'
 import { fingerprint } from '../wire/framing/keyring.ts'
 import { writeStream } from '../wire/framing/stream-writer.ts'
 import { readOffer, SOLE_PROCESS, writeGreeting } from '../wire/messages/link-opener.ts'
@@ -25,7 +26,6 @@ const MAX_UNREAD_BYTES = { link: MAX_UNREAD_LINK_BYTES, all: 256 * 2 ** 20 } as 
 const KEY_CHANGE_TIMEOUT_MS = 30_000
 /** The time for links to close by themselves before a hand-over. */
 const HAND_OVER_TIMEOUT_MS = 1_000
-const NEVER = Number.POSITIVE_INFINITY
 
 interface RelayedLink {
   readonly slot: number

@@ -4,6 +4,7 @@
  */
 
 import { eachMessage, isFannedOut } from '../mail/message-batches.ts'
+import { EMPTY } from '../util/bytes.ts'
 import { MESSAGE, SERF } from '../wire/message-types.ts'
 import { Claim, readAlive, readSuspect } from '../wire/messages/claim.ts'
 import { IntentCursor, readIntent, readJoin } from '../wire/messages/user-events.ts'
@@ -31,8 +32,6 @@ export interface MessageHandlers {
   joins: Joins
   admission: Admission
 }
-
-const EMPTY = new Uint8Array(0)
 
 export class MessageRouter {
   readonly #context: GossipContext

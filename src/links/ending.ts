@@ -2,6 +2,8 @@
  * What `leave()`, `drain()` and `shutdown()` wait for. The ledgers of the peers say what is unconfirmed
  * or lost, and the receiver what may still arrive.
  */
+
+import { NEVER } from '../util/time.ts'
 import type { LinkContext } from './context.ts'
 import type { Receiver } from './receiving/receiver.ts'
 import type { Sender } from './sending/sender.ts'
@@ -11,7 +13,6 @@ const SEND_TIMEOUT_MS = 10_000
 /** How long a leave or a shutdown waits for receivers to confirm, and a drain for idle links to close. */
 const FLUSH_TIMEOUT_MS = 1_000
 const POLL_INTERVAL_MS = 5
-const NEVER = Number.POSITIVE_INFINITY
 
 export class Ending {
   readonly #context: LinkContext

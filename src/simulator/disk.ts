@@ -5,12 +5,12 @@
  */
 
 import type { FileOperation, FileOutcome } from '../mail/mail.ts'
+import { EMPTY } from '../util/bytes.ts'
 import type { SeededRandom } from '../util/random.ts'
 import type { Schedule } from './schedule.ts'
 
 /** The maximum duration of an operation, without `delay`. */
 const MAX_LATENCY_MS = 5
-const EMPTY = new Uint8Array(0)
 
 interface File {
   bytes: Uint8Array

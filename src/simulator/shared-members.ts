@@ -5,12 +5,11 @@
 
 import { EventReader, withRow } from '../mail/event-records.ts'
 import type { MemberRecords } from '../mail/packed-members.ts'
-import { hashOf, isEqualRange } from '../util/bytes.ts'
+import { EMPTY, hashOf, isEqualRange } from '../util/bytes.ts'
 import type { Template } from '../util/columns.ts'
 import { grownLength, NumberColumn, partOf } from '../util/columns.ts'
 import { MemberSlab } from '../util/member-slab.ts'
 
-const EMPTY = new Uint8Array(0)
 const NONE = 0
 
 /**

@@ -3,6 +3,9 @@
  * one character, for map keys and compact storage: names need not be valid UTF-8.
  */
 
+/** One array for the whole thread, so it must never be transferred or given to an application. */
+export const EMPTY = new Uint8Array(0)
+
 const UTF8 = new TextDecoder()
 
 // memberlist does not limit the length of names, but V8 limits the number of arguments.

@@ -12,6 +12,7 @@
  * Host-internal bridges such as docker0 are ignored.
  */
 import { isIPv6 } from 'node:net'
+import { EMPTY } from '../../src/util/bytes.ts'
 import { parseIp } from '../../src/wire/address.ts'
 import { type Networks, type Scope, scopeOf } from '../../src/wire/networks.ts'
 import type { Interfaces } from './interfaces.ts'
@@ -61,7 +62,6 @@ export interface AddressCriteria {
 }
 
 export const LOOPBACK = '127.0.0.1'
-const EMPTY = new Uint8Array(0)
 
 export function unzoned(ip: string): string {
   return ip.split('%')[0]

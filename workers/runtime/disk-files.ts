@@ -20,6 +20,7 @@ import { access, type FileHandle, open, readFile, realpath, rename, unlink } fro
 import { dirname } from 'node:path'
 import type { FileOperation, FileOutcome } from '../../src/mail/mail.ts'
 import { sleep } from '../../src/system/timers.ts'
+import { EMPTY } from '../../src/util/bytes.ts'
 import { messageOf } from '../../src/util/error-text.ts'
 
 /** A member never writes a larger file, so a larger one is not read. */
@@ -27,7 +28,6 @@ const MAX_FILE_BYTES = 256 * 1024 * 1024
 /** On Windows, a virus scanner or an indexer may briefly lock the file. */
 const RENAME_RETRY_DELAYS_MS = [10, 50, 200, 500]
 const FILE_LOCKED_CODES = ['EPERM', 'EACCES', 'EBUSY']
-const EMPTY = new Uint8Array(0)
 /** The file is a mount point, or is on a different file system than its directory. */
 const CANNOT_REPLACE_CODES = ['EBUSY', 'EXDEV']
 /** The process may not create files in the directory. */

@@ -12,10 +12,9 @@
 import { type Coordinate, distance, VIVALDI } from '../../util/coordinate.ts'
 import type { Counters } from '../../util/counters.ts'
 import type { Random } from '../../util/random.ts'
+import { NS_PER_MS } from '../../util/time.ts'
 import { readCoordinate, writeCoordinate } from '../../wire/messages/coordinate.ts'
 import { Vivaldi } from './vivaldi.ts'
-
-const NS_PER_MS = 1_000_000
 
 /** The peer that a coordinate came from. */
 export interface CoordinateSource {

@@ -6,11 +6,11 @@
  * reads a packet from its end. Sorting works for every packet, even if the longest message comes
  * first or a burst spans several packets.
  */
+
+import { EMPTY } from '../../util/bytes.ts'
 import { SERF } from '../../wire/message-types.ts'
 import { QueryCursor, readQuery } from '../../wire/messages/queries.ts'
 import { lamportTimeOfEvent } from '../../wire/messages/user-events.ts'
-
-const EMPTY = new Uint8Array(0)
 
 /**
  * The positions of messages in a batch. The arrays are reused, so that events produce no garbage.

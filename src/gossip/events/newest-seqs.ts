@@ -8,7 +8,7 @@
  * the list through the relay of the probe.
  */
 import type { TimedPart } from '../../mail/actor.ts'
-import { toLatin } from '../../util/bytes.ts'
+import { EMPTY, toLatin } from '../../util/bytes.ts'
 import { type NewestEvent, newestEventsOf, writeNewest } from '../../wire/messages/event-repair.ts'
 import type { GossipContext } from '../context.ts'
 import type { EventOrder } from './event-order.ts'
@@ -28,7 +28,6 @@ const MILESTONE_AGES_MS = [1_000, 4_000, 16_000, 64_000]
 const MAX_LIST_MILESTONES = 8
 /** An idle sender updates its milestones when they have aged by this fraction. */
 const STALE_FRACTION = 0.25
-const EMPTY = new Uint8Array(0)
 
 export class NewestSeqs implements TimedPart {
   wakeAt = Number.POSITIVE_INFINITY

@@ -9,6 +9,7 @@ import { QueryTooLarge } from '../../errors/errors.ts'
 import { serializeError } from '../../errors/serialize.ts'
 import type { NewQuery, StartedQuery } from '../../mail/mail.ts'
 import { MAX_QUERY_TEXT_BYTES } from '../../mail/query-records.ts'
+import { EMPTY } from '../../util/bytes.ts'
 import { CappedNames } from '../../util/counters.ts'
 import { MESSAGE } from '../../wire/message-types.ts'
 import {
@@ -28,7 +29,6 @@ import { QUERY_ID_RANGE, RestartInquiries, restartInquiryIn } from './restart-in
 
 /** Local queries that accept responses. Beyond this, the oldest is closed. */
 const MAX_OPEN_QUERIES = 4_096
-const EMPTY = new Uint8Array(0)
 
 interface OpenQuery {
   id: number

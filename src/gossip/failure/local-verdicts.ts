@@ -8,6 +8,7 @@
  */
 import type { TimedPart } from '../../mail/actor.ts'
 import { STATUS } from '../../mail/event-records.ts'
+import { NEVER } from '../../util/time.ts'
 import { formatIp } from '../../wire/address.ts'
 import type { GossipContext } from '../context.ts'
 import type { Membership } from '../membership/membership.ts'
@@ -21,7 +22,6 @@ const PINGS_PER_PAUSE = 3
 const PAUSE_FACTOR = 0.05
 /** Calls stop after this many probe intervals. By then they are as rare as reconnects, which take over. */
 const MAX_INTERVALS = 600
-const NEVER = Number.POSITIVE_INFINITY
 
 export class LocalVerdicts implements TimedPart {
   readonly #context: GossipContext

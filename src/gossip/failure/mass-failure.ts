@@ -8,6 +8,7 @@
  */
 import type { TimedPart } from '../../mail/actor.ts'
 import { backoffDelay } from '../../util/backoff.ts'
+import { NEVER } from '../../util/time.ts'
 import type { GossipContext } from '../context.ts'
 import { NODE_STATE } from '../table/protocol-rules.ts'
 import type { LocalVerdicts } from './local-verdicts.ts'
@@ -33,7 +34,6 @@ const STOPPED_INTERVALS = 3
  * that pending final checks can finish.
  */
 const ISOLATION_INTERVALS = 3
-const NEVER = Number.POSITIVE_INFINITY
 
 type Verdicts = Pick<LocalVerdicts, 'wakeAt' | 'wake' | 'declare' | 'onAck'>
 

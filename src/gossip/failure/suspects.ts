@@ -28,6 +28,7 @@ import type { ToGossip } from '../../mail/mail.ts'
 import { fromLatin, toLatin } from '../../util/bytes.ts'
 import { DeadlineHeap } from '../../util/deadline-heap.ts'
 import { Throttle } from '../../util/rate-limits.ts'
+import { NEVER } from '../../util/time.ts'
 import { formatIp } from '../../wire/address.ts'
 import { Claim, EVIDENCE, readSuspect } from '../../wire/messages/claim.ts'
 import type { GossipContext } from '../context.ts'
@@ -88,7 +89,6 @@ const REFUSED_PROBE_CALL_TIMEOUT_MS = UNWATCHED_REFUSAL_MS + 500
 /** Beyond these limits, `probe()` returns `unknown` immediately. */
 const MAX_PROBED_MEMBERS = 64
 const MAX_CALLS_PER_MEMBER = 1_024
-const NEVER = Number.POSITIVE_INFINITY
 
 type Checked = Extract<ToGossip, { type: 'checked' }>
 

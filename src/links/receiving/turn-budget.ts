@@ -4,13 +4,14 @@
  * Synchronous work is timed: in each turn, handlers get as much time as the other work of the last turn
  * has taken. Work after an `await` cannot be timed, so this class measures whole turns for `Pacing`.
  */
+
+import { NEVER } from '../../util/time.ts'
 import type { LinkEnvironment } from '../context.ts'
 import { LONG_TURN_MS, Pacing } from './pacing.ts'
 
 /** After handlers have run this long, an otherwise idle event loop gets a turn. */
 export const TIME_SLICE_MS = 10
 const MAX_SLICE_MS = 100
-const NEVER = Number.POSITIVE_INFINITY
 
 export class TurnBudget {
   readonly pacing = new Pacing()

@@ -2,17 +2,15 @@
  * A claim is a peer's statement about a member: an alive, suspect or dead message, or an entry of a
  * push/pull. `Claim` is reused and holds only offsets, so reading one allocates nothing.
  */
+
+import { EMPTY } from '../../util/bytes.ts'
 import type { RecordOffsets } from '../../util/member-slab.ts'
 import { MESSAGE } from '../message-types.ts'
-import { BYTES_AS_LIST, Malformed, type Reader, readMessage } from '../msgpack/reader.ts'
+import { BYTES_AS_LIST, Malformed, type Reader, readMessage, U8, U16, U32 } from '../msgpack/reader.ts'
 import type { Writer } from '../msgpack/writer.ts'
 import { indexesOf, keysOf, MEMBERLIST, PUSH_PULL_HEADER, PUSH_PULL_NODE, recordReader } from './fields.ts'
 import { type ProcessStamp, skipStamp, writeStamp } from './process-stamp.ts'
 
-const U8 = 0xff
-const U16 = 0xffff
-const U32 = 0xffff_ffff
-const EMPTY = new Uint8Array(0)
 const MAX_PACKET_BYTES = 65_536
 /** The longest member name that is accepted from a peer. */
 export const MAX_PEER_NAME_BYTES = 1_024

@@ -2,7 +2,7 @@
  * The field `P` of alive messages, members in a state, and join intents. It tells the processes of
  * one member apart. Only the member itself makes a stamp, and others pass it on.
  */
-import { Reader } from '../msgpack/reader.ts'
+import { Reader, U32 } from '../msgpack/reader.ts'
 import type { Writer } from '../msgpack/writer.ts'
 
 export interface ProcessStamp {
@@ -17,7 +17,6 @@ export interface ProcessStamp {
   isShared: boolean
 }
 
-const U32 = 0xffff_ffff
 const MIN_NUMBERS = 4
 const READER = new Reader()
 

@@ -2,16 +2,13 @@
  * Queries, responses and relays. Cursors are reused and hold only offsets into `bytes`. The
  * writers' output is byte-identical to that of Serf 0.9.4.
  */
+
+import { EMPTY } from '../../util/bytes.ts'
+import { NS_PER_MS } from '../../util/time.ts'
 import { SERF } from '../message-types.ts'
-import { type Reader, readMessage } from '../msgpack/reader.ts'
+import { type Reader, readMessage, U8, U16, U32 } from '../msgpack/reader.ts'
 import type { Writer } from '../msgpack/writer.ts'
 import { DESTINATION, indexesOf, keysOf, recordReader, SERF_MESSAGES } from './fields.ts'
-
-const EMPTY = new Uint8Array(0)
-const NS_PER_MS = 1_000_000
-const U8 = 0xff
-const U16 = 0xffff
-const U32 = 0xffff_ffff
 
 /** Flags of a query. A response has only the first one, if it is an ack. */
 export const QUERY_FLAG = { ack: 1, noBroadcast: 2 } as const

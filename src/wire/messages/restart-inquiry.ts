@@ -2,10 +2,8 @@
  * A restarted member asks the origin of a query whether it is newer than the restart. The inquiry is a
  * `_serf_ping` query with this payload, so that a Serf agent only advances its clock.
  */
-import { type Reader, readMessage } from '../msgpack/reader.ts'
+import { type Reader, readMessage, U32 } from '../msgpack/reader.ts'
 import { Writer } from '../msgpack/writer.ts'
-
-const U32 = 0xffff_ffff
 
 export interface RestartInquiry {
   /** Those of the query in question. */

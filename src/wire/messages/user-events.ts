@@ -2,15 +2,14 @@
  * Serf's messages for user events, and its join and leave intents. Cursors are reused and hold only
  * offsets into `bytes`.
  */
+
+import { EMPTY } from '../../util/bytes.ts'
 import { SERF } from '../message-types.ts'
-import { type Reader, readMessage } from '../msgpack/reader.ts'
+import { type Reader, readMessage, U16, U32 } from '../msgpack/reader.ts'
 import { Writer } from '../msgpack/writer.ts'
 import { indexesOf, keysOf, recordReader, SERF_MESSAGES } from './fields.ts'
 import { type ProcessStamp, skipStamp, stampAt, writeStamp } from './process-stamp.ts'
 
-const EMPTY = new Uint8Array(0)
-const U16 = 0xffff
-const U32 = 0xffff_ffff
 const MAX_ADDRESS_BYTES = 16
 
 /** The sender of a join intent. Its address tells it from a rival for its name. */

@@ -3,6 +3,7 @@
  * InvalidArgument.
  */
 import { crc32 } from 'node:zlib'
+import { EMPTY } from '../../util/bytes.ts'
 import { compress } from '../framing/lzw.ts'
 import { wrapCompressed } from '../framing/packet.ts'
 import { MESSAGE, SERF } from '../message-types.ts'
@@ -25,7 +26,6 @@ export type EncodeOptions = Pick<DecodeOptions, 'keys' | 'label'>
 const MAX_PARTS = 255
 const MAX_PART_BYTES = 65_535
 const NONCE_BYTES = 12
-const EMPTY = new Uint8Array(0)
 const TYPES = new Map(Object.entries(MESSAGE_NAMES).map(([type, name]) => [name, Number(type)]))
 const SERF_TYPES = new Map([...SERF_NAMES].map(([type, name]) => [name, type]))
 
