@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { inspect } from 'node:util'
-import { ClusterKeys } from '../../../src/cluster/keys.ts'
+import { Keys } from '../../../src/cluster/keys.ts'
 import type { QueryAnswer } from '../../../src/cluster/queries.ts'
 import { KeyOperationFailed, RotationStopped } from '../../../src/errors/keys.ts'
 import type { QueryRequest } from '../../../src/mail/commands.ts'
@@ -35,8 +35,8 @@ class Members {
     this.statuses.set(name, 'alive')
   }
 
-  get keys(): ClusterKeys {
-    return new ClusterKeys({
+  get keys(): Keys {
+    return new Keys({
       warnOfIgnored: () => undefined,
       members: () => [...this.statuses].map(([name, status]) => memberRecord(name, status)),
       sleep: async () => undefined,
