@@ -39,7 +39,10 @@ for (const sender of ['that has seen the leave', 'that has not seen the leave', 
     for (let i = 0; i < 6_000; i++) void a.publish('jobs', 'x'.repeat(1_000))
     await world.run(1_000)
     if (sender !== 'that has not seen the leave') world.list('b', 'left')
-    assert.deepEqual([await drain(b), handled, b.log, world.openConnections], ['done', 6_000, [], []])
+    assert.equal(await drain(b), 'done')
+    assert.equal(handled, 6_000)
+    assert.deepEqual(b.log, [])
+    assert.deepEqual(world.openConnections, [])
   })
 }
 
@@ -54,7 +57,9 @@ test('handles the whole queue in a process that leaves its share, while the publ
   await world.run(1_000)
   leaving.leave()
   for (let i = 1; i <= 100; i++) world.schedule.at(world.now + 10 * i, () => a.publish('jobs', 'later'))
-  assert.deepEqual([await drain(leaving), handled, leaving.log], ['done', 4_000, []])
+  assert.equal(await drain(leaving), 'done')
+  assert.equal(handled, 4_000)
+  assert.deepEqual(leaving.log, [])
   assert.equal(staying.log.length, 4_100)
 })
 
@@ -68,7 +73,8 @@ test('handles the queued messages that are addressed to a process that leaves it
     void a.links.sender.publish('jobs', 'x'.repeat(1_000), 'web', { process: leaving.id })
   await world.run(1_000)
   leaving.leave()
-  assert.deepEqual([await drain(leaving), handled], ['done', 4_000])
+  assert.equal(await drain(leaving), 'done')
+  assert.equal(handled, 4_000)
 })
 
 test('handles the messages of a publisher whose link is still opening', async () => {
@@ -79,7 +85,8 @@ test('handles the messages of a publisher whose link is still opening', async ()
   await world.run(100, () => b.links.describe().length > 0)
   a.block()
   world.schedule.at(world.now + 5_000, () => a.unblock())
-  assert.deepEqual([await drain(b), b.log], ['done', ['first']])
+  assert.equal(await drain(b), 'done')
+  assert.deepEqual(b.log, ['first'])
 })
 
 test('waits for a blocked publisher, but not for a blocked caller that has its responses', async () => {
@@ -103,7 +110,8 @@ test('says undelivered in a subscriber whose publisher is killed during the drai
   await world.run(100)
   void a.publish('news', 'never sent')
   a.kill()
-  assert.deepEqual([await drain(b), b.log], ['undelivered', ['first', 'lost']])
+  assert.equal(await drain(b), 'undelivered')
+  assert.deepEqual(b.log, ['first', 'lost'])
 })
 
 test('waits until a blocked subscriber has confirmed', async () => {
@@ -112,7 +120,8 @@ test('waits until a blocked subscriber has confirmed', async () => {
   b.block()
   void a.publish('news', 'last')
   world.schedule.at(world.now + 8_000, () => b.unblock())
-  assert.deepEqual([await drain(a), b.log], ['done', ['last']])
+  assert.equal(await drain(a), 'done')
+  assert.deepEqual(b.log, ['last'])
 })
 
 test('causes no report after done, even if a reset discards the last bytes of the link', async () => {
@@ -134,7 +143,8 @@ test('waits until a subscriber can be reached again', async () => {
   await world.run(100)
   void a.publish('news', 'last')
   world.schedule.at(world.now + 4_000, () => b.host.start())
-  assert.deepEqual([await drain(a), b.log], ['done', ['last']])
+  assert.equal(await drain(a), 'done')
+  assert.deepEqual(b.log, ['last'])
 })
 
 test('says undelivered if a link loses messages, although the loss is reported in time', async () => {
@@ -142,7 +152,8 @@ test('says undelivered if a link loses messages, although the loss is reported i
   await world.outcome(b.record('news').ready)
   world.connections[0].isDropped = true
   void a.publish('news', 'dropped')
-  assert.deepEqual([await drain(a), b.log], ['undelivered', ['lost']])
+  assert.equal(await drain(a), 'undelivered')
+  assert.deepEqual(b.log, ['lost'])
 })
 
 test('says undelivered if a message was skipped because the connection hid a subscription', async () => {
@@ -151,7 +162,8 @@ test('says undelivered if a message was skipped because the connection hid a sub
   world.connections[0].other.isDropped = true
   await world.outcome(b.record('news').ready)
   void a.publish('news', 'skipped')
-  assert.deepEqual([await drain(a), b.log], ['undelivered', ['lost']])
+  assert.equal(await drain(a), 'undelivered')
+  assert.deepEqual(b.log, ['lost'])
 })
 
 test('says undelivered if a subscriber that was killed with unread messages is still listed at the call', async () => {
@@ -179,7 +191,8 @@ for (const [returning, expected] of [
     const next = returning === 'a successor' ? world.addUnlisted('b') : b
     next.record('other')
     world.list('b', 'alive')
-    assert.deepEqual([await drain(a), next.log], [expected, ['lost']])
+    assert.equal(await drain(a), expected)
+    assert.deepEqual(next.log, ['lost'])
   })
 }
 
@@ -192,7 +205,8 @@ test('says done after an earlier loss that was reported, and beside a member tha
   void a.publish('news', 'dropped')
   await world.run(20_000)
   void a.publish('news', 'last')
-  assert.deepEqual([await drain(a), b.log], ['done', ['lost', 'last']])
+  assert.equal(await drain(a), 'done')
+  assert.deepEqual(b.log, ['lost', 'last'])
 })
 
 for (const [intervalMs, expected] of [
@@ -209,7 +223,8 @@ for (const [intervalMs, expected] of [
     await world.run(101)
     const how = await drain(a, 1_100)
     const published = a.stats['links.messages.published']
-    assert.deepEqual([how, b.log.length === published], [expected, expected === 'done'])
+    assert.equal(how, expected)
+    assert.equal(b.log.length === published, expected === 'done')
   })
 }
 

@@ -17,10 +17,8 @@ for (const wait of ['flush', 'settleMessages', 'finishSending'] as const) {
       assert.equal(ended.state, 'pending')
       await link.resume()
       assert.deepEqual(await timeUntil(() => ended.state === 'resolved'), wait === 'finishSending' ? 3 : 0)
-      assert.deepEqual(
-        [link.take('complete', 'watch'), a.links.sender.hasPublished],
-        [topic === 't' ? 'complete' : 'watch', false],
-      )
+      assert.equal(link.take('complete', 'watch'), topic === 't' ? 'complete' : 'watch')
+      assert.equal(a.links.sender.hasPublished, false)
       await run(5)
       assert.equal(a.timers.size, 1)
     })
@@ -80,7 +78,8 @@ test('settleMessages() waits until the goodbye is read', async () => {
   const ended = watch(a.links.ending.settleMessages())
   await run(100)
   await link.confirm(63)
-  assert.deepEqual([ended.state, link.take('complete', 'sync')], ['pending', 'complete, sync'])
+  assert.equal(ended.state, 'pending')
+  assert.equal(link.take('complete', 'sync'), 'complete, sync')
   await link.confirm(1)
   assert.equal(ended.state, 'resolved')
 })
@@ -90,7 +89,8 @@ test('says no goodbye while messages are queued', async () => {
   await publish('t')
   await link.send('throttle t')
   await publish('t')
-  assert.deepEqual([await timeOf(a.links.ending.settleMessages()), link.take()], [1_000, 'message t'])
+  assert.equal(await timeOf(a.links.ending.settleMessages()), 1_000)
+  assert.equal(link.take(), 'message t')
 })
 
 for (const call of ['publish', 'request'] as const)
@@ -149,10 +149,8 @@ for (const [answer, ms] of [
     assert.equal(ending.waitsOnlyForUnreachable, false)
     b.answer = answer
     await publish('t')
-    assert.deepEqual(
-      [await timeOf(ending.sendQueued()), ending.waitsOnlyForUnreachable],
-      [ms, answer === 'reset'],
-    )
+    assert.equal(await timeOf(ending.sendQueued()), ms)
+    assert.equal(ending.waitsOnlyForUnreachable, answer === 'reset')
     hold('t')
     await (await dial()).send('message t')
     assert.equal(ending.waitsOnlyForUnreachable, false)
@@ -176,11 +174,11 @@ test('finishReceiving() refuses new links, and waits a second for an idle one', 
   await link.send('watch')
   const ended = a.links.ending.finishReceiving()
   link.isPaused = true
-  assert.deepEqual(
-    [(await dial('c')).isClosed, states(), await timeOf(a.record('t').ready)],
-    [true, 'closing', 0],
-  )
-  assert.deepEqual([await timeOf(ended), link.take('retire')], [1_000, 'retire #1'])
+  assert.equal((await dial('c')).isClosed, true)
+  assert.equal(states(), 'closing')
+  assert.equal(await timeOf(a.record('t').ready), 0)
+  assert.equal(await timeOf(ended), 1_000)
+  assert.equal(link.take('retire'), 'retire #1')
 })
 
 for (const frame of ['message t', 'request t #1', 'watch'])
@@ -197,7 +195,8 @@ for (const frame of ['message t', 'request t #1', 'watch'])
     assert.deepEqual(ended.state, frame === 'request t #1' ? 'resolved' : 'pending')
     await link.close()
     await run(5)
-    assert.deepEqual([ended.state, a.log], ['resolved', frame === 'message t' ? ['lost'] : []])
+    assert.equal(ended.state, 'resolved')
+    assert.deepEqual(a.log, frame === 'message t' ? ['lost'] : [])
     assert.deepEqual(
       [1_210, 1_211].map((time) => a.links.ending.mayLackSince(time)),
       [frame === 'message t', false],
@@ -209,7 +208,8 @@ test('finishReceiving() waits for a link that is still opening', async () => {
   const link = await dial('b', 7, [])
   const ended = watch(a.links.ending.finishReceiving())
   await run(1_200)
-  assert.deepEqual([ended.state, link.take('retire', 'sync')], ['pending', 'sync'])
+  assert.equal(ended.state, 'pending')
+  assert.equal(link.take('retire', 'sync'), 'sync')
 })
 
 test('asks a sender of 0.5 to retire only after a round trip has brought little, and nothing is throttled', async () => {

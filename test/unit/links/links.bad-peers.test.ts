@@ -23,7 +23,8 @@ test('accepts no link from an address outside of cidrsAllowed', async () => {
   const world = new LinkWorld()
   const [a, b] = [world.add('a'), world.add('b', { cidrsAllowed: ['127.0.0.1/32'] })]
   assert.equal((await dial(a.host, '127.0.0.2')).isClosed, true)
-  assert.deepEqual([b.host.counter('drop.link-network'), b.links.describe()], [1, []])
+  assert.equal(b.host.counter('drop.link-network'), 1)
+  assert.deepEqual(b.links.describe(), [])
 })
 
 test('accepts links only from members that admit has let in, and waits for one that is just joining', async () => {
@@ -67,7 +68,8 @@ test('closes an encrypted link at a changed bit, and delivers nothing of a repla
     replay?.write(bytes)
     await world.run(10)
   }
-  assert.deepEqual([b.log, replay?.isClosed], [['once'], true])
+  assert.deepEqual(b.log, ['once'])
+  assert.equal(replay?.isClosed, true)
   world.tamper = (bytes, from) => (from === world.connections[0] ? bytes.with(20, bytes[20] ^ 1) : bytes)
   void a.publish('news', 'changed')
   await world.run(1_000)
@@ -84,7 +86,8 @@ test('bounds stalled handshakes for each member, for the process and in time', a
   }
   assert.equal(await result(world.add('c').request('b', 'echo', 'ok')), 'ok')
   await world.run(31_000)
-  assert.deepEqual([connecting(), world.openConnections.length], [0, 2])
+  assert.equal(connecting(), 0)
+  assert.equal(world.openConnections.length, 2)
 })
 
 test('sends no topic before the peer has proved that it has the key', async () => {
@@ -108,7 +111,9 @@ test('sends no topic before the peer has proved that it has the key', async () =
     replay?.write(bytes)
     await world.run(10)
   }
-  assert.deepEqual([replay?.isClosed, received > 50, received < 200], [false, true, true])
+  assert.equal(replay?.isClosed, false)
+  assert.ok(received > 50)
+  assert.ok(received < 200)
   assert.equal(b.stats['links.queued.bytes'], 0)
   const from = world.now
   await world.outcome(b.record('new').ready)
@@ -161,7 +166,8 @@ test('frees the memory of a large payload whose parts do not come, and reports i
   assert.equal(b.stats['links.held.bytes'], 0)
   end.write(Buffer.concat([part, part, encodeFrame(FRAME.message, 0, 'news', 'next')]))
   await world.run(10)
-  assert.deepEqual([b.log, end.isClosed], [['lost', 'next'], false])
+  assert.deepEqual(b.log, ['lost', 'next'])
+  assert.equal(end.isClosed, false)
 })
 
 test('encrypts the links of members whose names do not survive UTF-8', async () => {
@@ -195,7 +201,8 @@ test('bounds the responses for a peer that never reads', async () => {
   assert.equal(await result(a.request('b', 'now', '').then(() => a.request('b', 'echo', 'ok'))), 'ok')
   end.destroy()
   await world.run(100)
-  assert.deepEqual([b.stats['links.queued.bytes'], b.stats['links.held.bytes']], [0, 0])
+  assert.equal(b.stats['links.queued.bytes'], 0)
+  assert.equal(b.stats['links.held.bytes'], 0)
 })
 
 test('closes a link that exceeds its window while the main thread is blocked', async () => {
@@ -204,7 +211,8 @@ test('closes a link that exceeds its window while the main thread is blocked', a
   b.block()
   end.write(new Uint8Array(19 * MiB))
   await world.run(10)
-  assert.deepEqual([end.isClosed, b.host.counter('drop.link-unread')], [true, 1])
+  assert.equal(end.isClosed, true)
+  assert.equal(b.host.counter('drop.link-unread'), 1)
 })
 
 test('drops and reports the messages of a peer that ignores the throttle', async () => {
@@ -239,7 +247,9 @@ for (const [name, frames] of Object.entries(VIOLATIONS)) {
     const end = await dial(a.host)
     end.write(Buffer.concat(frames))
     await world.run(10)
-    assert.deepEqual([end.isClosed, b.stats['links.held.bytes'], b.stats['links.violations']], [true, 0, 1])
+    assert.equal(end.isClosed, true)
+    assert.equal(b.stats['links.held.bytes'], 0)
+    assert.equal(b.stats['links.violations'], 1)
   })
 }
 
@@ -320,6 +330,8 @@ test('survives fuzzed frames at both ends of a link, and frees their memory', as
   await world.run(10_000)
   assert.equal(await result(a.request('b', 'echo', 'ok')), 'ok')
   await world.run(10)
-  for (const { stats } of [a, b])
-    assert.deepEqual([stats['links.queued.bytes'], stats['links.held.bytes']], [0, 0])
+  for (const { stats } of [a, b]) {
+    assert.equal(stats['links.queued.bytes'], 0)
+    assert.equal(stats['links.held.bytes'], 0)
+  }
 })

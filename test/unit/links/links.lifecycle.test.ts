@@ -36,7 +36,8 @@ test('finishes under load without a request that may have run and has no respons
   b.kill()
   await world.run(300)
   const { done, unreachable } = await tally(world, requests)
-  assert.deepEqual([done, unreachable], [ran, 300 - ran])
+  assert.equal(done, ran)
+  assert.equal(unreachable, 300 - ran)
 })
 
 test('reports the handlers that a deadline cuts off', async () => {
@@ -59,10 +60,9 @@ test('rejects pending requests and releases waiting publishers when it closes', 
   const waiting = a.publish('echo', new Uint8Array(4 * 2 ** 20))
   await a.links.close(new RangeError())
   await waiting
-  assert.deepEqual(
-    [await request, world.openConnections.length, a.stats['links.queued.bytes']],
-    ['RangeError', 0, 0],
-  )
+  assert.equal(await request, 'RangeError')
+  assert.equal(world.openConnections.length, 0)
+  assert.equal(a.stats['links.queued.bytes'], 0)
 })
 
 test('calls no further handler when the handler of its own message closes it', async () => {
@@ -93,12 +93,10 @@ test('keeps the links of a sender whose gossip crashes, and reports a gap to a r
   // It gets the stream number that the link of `a` had.
   assert.equal(await result(world.add('c').request('b', 'echo', 'c')), 'c')
   await world.run(1_000)
+  assert.deepEqual(b.log, ['first', 'lost'])
   assert.deepEqual(
-    [b.log, b.links.describe().map(({ member }) => member)],
-    [
-      ['first', 'lost'],
-      ['c', 'a'],
-    ],
+    b.links.describe().map(({ member }) => member),
+    ['c', 'a'],
   )
 })
 
@@ -125,14 +123,17 @@ test('replaces links without loss when a key is removed, but not when one is add
   }
   assert.deepEqual(await tally(world, requests), { done: 100 })
   await world.run(2_000)
-  assert.deepEqual([b.log, world.connections.length, world.openConnections.length], [texts, 2, 1])
+  assert.deepEqual(b.log, texts)
+  assert.equal(world.connections.length, 2)
+  assert.equal(world.openConnections.length, 1)
 })
 
 test('keeps a link when a key is removed that it does not depend on', async () => {
   const { world, a, b, result } = await pair({ encryptionKeys: [KEY, NEW_KEY] })
   for (const { host } of [a, b]) host.setKeys(KEY)
   await world.run(40_000)
-  assert.deepEqual([await result(a.request('b', 'echo', 'same')), world.connections.length], ['same', 1])
+  assert.equal(await result(a.request('b', 'echo', 'same')), 'same')
+  assert.equal(world.connections.length, 1)
 })
 
 for (const side of ['a', 'b'] as const) {
@@ -145,10 +146,12 @@ for (const side of ['a', 'b'] as const) {
     const removing = { a, b }[side]
     removing.host.setKeys(NEW_KEY)
     await world.run(100)
-    assert.deepEqual([await result(a.request('b', 'echo', 'new')), world.connections.length], ['new', 2])
+    assert.equal(await result(a.request('b', 'echo', 'new')), 'new')
+    assert.equal(world.connections.length, 2)
     assert.equal(await result(report), 'done')
     await world.run(2_000)
-    assert.deepEqual([world.openConnections.length, b.log], [1, []])
+    assert.equal(world.openConnections.length, 1)
+    assert.deepEqual(b.log, [])
   })
 }
 
@@ -165,7 +168,8 @@ test('takes no new work from a link 30 s after the removal of its key, whatever 
   await world.run(2_000)
   void a.publish('news', 'late')
   assert.equal(await result(a.request('b', 'echo', 'late')), 'full')
-  assert.deepEqual([await result(report), b.log], ['done', ['lost']])
+  assert.equal(await result(report), 'done')
+  assert.deepEqual(b.log, ['lost'])
   await world.run(2_000)
   assert.equal(world.openConnections.length, 0)
 })
@@ -183,7 +187,8 @@ test('replaces the links of a process of a share whose key was removed while it 
   a.host.share()
   await world.run(100)
   await world.outcome(a.request('b', 'echo'))
-  assert.deepEqual([world.connections.length, world.openConnections.length], [2, 1])
+  assert.equal(world.connections.length, 2)
+  assert.equal(world.openConnections.length, 1)
 })
 
 test('never sends plaintext once it has a key, and continues when both members have it', async () => {
@@ -202,7 +207,8 @@ test('never sends plaintext once it has a key, and continues when both members h
   assert.ok(a.host.counter('drop.link-unencrypted') > 0)
   b.host.setKeys(KEY)
   await world.run(10_000)
-  assert.deepEqual([b.log, b.links.describe().at(-1)?.encrypted], [['secret'], true])
+  assert.deepEqual(b.log, ['secret'])
+  assert.equal(b.links.describe().at(-1)?.encrypted, true)
 })
 
 /** A caller, and a shared member whose processes respond with their numbers and record `news`. */
@@ -291,7 +297,8 @@ test('asks a process again after its link has broken', async () => {
 test('does not let a blocked process hold up the first contact for more than a second', async () => {
   const { world, processes, who } = shared(2)
   processes[0].block()
-  assert.deepEqual([await tally(world, [who(), who()]), world.now < 1_100], [{ 1: 2 }, true])
+  assert.deepEqual(await tally(world, [who(), who()]), { 1: 2 })
+  assert.ok(world.now < 1_100)
 })
 
 test('waits at the first contact until one process of a share has sent its topics', async () => {
@@ -309,7 +316,8 @@ test('sends a named message only to the processes that subscribe, if one is know
   processes[0].record('rare')
   void caller.publish('rare', 'x'.repeat(1_000), 'web')
   await world.run(100)
-  assert.deepEqual([processes[0].log.length, processes[1].stats['links.received.bytes'] < 1_000], [1, true])
+  assert.equal(processes[0].log.length, 1)
+  assert.ok(processes[1].stats['links.received.bytes'] < 1_000)
   processes[1].record('new')
   void caller.publish('new', 'not ready', 'web')
   await world.run(100)

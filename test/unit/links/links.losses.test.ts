@@ -20,10 +20,9 @@ for (const [name, options] of Object.entries({ 'without keys': {}, 'with keys': 
     assert.equal(await result(a.request('b', 'echo', '', { timeout: 60_000 })), 'broken, may have run')
     void a.publish('news', 'next')
     assert.equal(await result(a.request('b', 'echo', 'ok')), 'ok')
-    assert.deepEqual(
-      [b.log, world.now - from < 10_000, world.openConnections.length],
-      [['lost', 'next'], true, 1],
-    )
+    assert.deepEqual(b.log, ['lost', 'next'])
+    assert.ok(world.now - from < 10_000)
+    assert.equal(world.openConnections.length, 1)
   })
 
   test(`keeps the link of a receiver that is blocked for minutes, ${name}`, async () => {
@@ -37,7 +36,8 @@ for (const [name, options] of Object.entries({ 'without keys': {}, 'with keys': 
     b.unblock()
     assert.equal(await result(request), 'late')
     await world.run(10_000)
-    assert.deepEqual([b.log, world.openConnections], [['waited'], [world.connections[0]]])
+    assert.deepEqual(b.log, ['waited'])
+    assert.deepEqual(world.openConnections, [world.connections[0]])
   })
 
   test(`keeps a link on which one part takes 16 s, ${name}`, async () => {
@@ -117,7 +117,8 @@ for (const cause of ['handlers that take 3 s', 'a path of 1 Mbit/s']) {
     }
     await world.outcome(publish())
     await world.run(300_000, () => handled === 6_000)
-    assert.deepEqual([handled, b.log], [6_000, []])
+    assert.equal(handled, 6_000)
+    assert.deepEqual(b.log, [])
   })
 }
 
@@ -129,7 +130,8 @@ test('sends all queued messages to a slow subscriber before it has finished', as
   await world.outcome(a.links.ending.finishSending())
   await a.links.close(new Error())
   await world.run(60_000)
-  assert.deepEqual([handled, b.log], [8_000, []])
+  assert.equal(handled, 8_000)
+  assert.deepEqual(b.log, [])
 })
 
 test('reports nothing if a link breaks after its messages were confirmed', async () => {
@@ -163,10 +165,9 @@ test('ends the links of an old process at its restart, although their connection
   dropFirstConnection(world)
   a.links.onMemberRestarted('b', b.id + 1)
   b.links.onMemberRestarted('a', a.id + 1)
-  assert.deepEqual(
-    [await result(request), b.links.describe(), world.now < 200],
-    ['broken, may have run', [], true],
-  )
+  assert.equal(await result(request), 'broken, may have run')
+  assert.deepEqual(b.links.describe(), [])
+  assert.ok(world.now < 200)
 })
 
 test('paces an awaiting publisher on a path with a round trip of 3 s', async () => {
@@ -182,7 +183,8 @@ test('paces an awaiting publisher on a path with a round trip of 3 s', async () 
   }
   await world.outcome(publishAll())
   await world.run(60_000)
-  assert.deepEqual([received, b.log], [151, []])
+  assert.equal(received, 151)
+  assert.deepEqual(b.log, [])
 })
 
 test('uses a larger window on a long path, but not on a slow one', async () => {
@@ -215,17 +217,15 @@ test('finds messages unsent while a live member cannot be reached', async () => 
   let isOver = false
   void ending.finishSending().then(() => (isOver = true))
   await world.run(20_000)
-  assert.deepEqual(
-    [isOver, ending.waitsOnlyForUnreachable, ending.mayLackSince(world.now)],
-    [false, true, true],
-  )
+  assert.equal(isOver, false)
+  assert.equal(ending.waitsOnlyForUnreachable, true)
+  assert.equal(ending.mayLackSince(world.now), true)
   const failedAt = world.now
   world.list('b', 'failed')
   await world.run(100)
-  assert.deepEqual(
-    [isOver, ending.mayLackSince(failedAt), ending.mayLackSince(world.now)],
-    [true, true, false],
-  )
+  assert.equal(isOver, true)
+  assert.equal(ending.mayLackSince(failedAt), true)
+  assert.equal(ending.mayLackSince(world.now), false)
 })
 
 test('replaces the link when only the port of a member changes', async () => {
@@ -270,10 +270,9 @@ test('addresses each process of a share, and fails at once for one that has exit
   for (const one of all) assert.equal(await ask(one), String(one.id))
   all[1].kill()
   await world.run(10)
-  assert.deepEqual(
-    [await ask(all[1]), await ask({ id: 7 }), world.now < 200],
-    ['not-alive', 'not-alive', true],
-  )
+  assert.equal(await ask(all[1]), 'not-alive')
+  assert.equal(await ask({ id: 7 }), 'not-alive')
+  assert.ok(world.now < 200)
 })
 
 test('dials again at a restart if the handshake has hung', async () => {

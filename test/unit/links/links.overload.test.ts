@@ -20,7 +20,8 @@ test('fails large requests beyond the limit of their sender before they run, and
     await world.run(100)
     assert.ok(b.stats['links.held.bytes'] <= 128 * MiB)
   }
-  assert.deepEqual([await tally(world, requests), started], [{ done: 8, full: 5 }, 8])
+  assert.deepEqual(await tally(world, requests), { done: 8, full: 5 })
+  assert.equal(started, 8)
   assert.equal(world.connections.length, 1)
 })
 
@@ -35,7 +36,8 @@ test('reports large messages beyond the limit as lost, before the next one of th
   }
   void a.publish('news', 'small', 'b')
   await world.run(100)
-  assert.deepEqual([b.log, world.connections.length], [['lost', 'small'], 1])
+  assert.deepEqual(b.log, ['lost', 'small'])
+  assert.equal(world.connections.length, 1)
 })
 
 test('limits the running handlers of a sender on all topics, and spares other senders', async () => {
@@ -55,7 +57,9 @@ test('limits the running handlers of a sender on all topics, and spares other se
   assert.equal(await result(world.add('c').request('b', 'echo', 'other')), 'other')
   assert.equal(await result(a.request('b', 'echo')), 'full')
   await world.run(10_000)
-  assert.deepEqual([handled, b.log, b.stats['links.held.bytes']], [20_000, [], 0])
+  assert.equal(handled, 20_000)
+  assert.deepEqual(b.log, [])
+  assert.equal(b.stats['links.held.bytes'], 0)
 })
 
 test('serves another sender between the calls of a flood on many topics', async () => {
@@ -90,7 +94,8 @@ test('sends the topics of a receiver only to publishers', async () => {
   const sent = c.stats['links.sent.bytes']
   void c.publish('nobody', 'x'.repeat(1_000))
   await world.run(1_000)
-  assert.deepEqual([b.log, c.stats['links.sent.bytes']], [['7', '19999'], sent])
+  assert.deepEqual(b.log, ['7', '19999'])
+  assert.equal(c.stats['links.sent.bytes'], sent)
 })
 
 test('keeps no history of subscriptions for a blocked publisher', async () => {
@@ -132,7 +137,8 @@ test('adds one listener to a signal for all its requests, and removes it after t
   const { signal } = new AbortController()
   const requests = numbers(100).map(() => a.request('b', 'echo', 'ok', { signal }))
   assert.equal(getEventListeners(signal, 'abort').length, 1)
-  assert.deepEqual([await tally(world, requests), getEventListeners(signal, 'abort')], [{ ok: 100 }, []])
+  assert.deepEqual(await tally(world, requests), { ok: 100 })
+  assert.deepEqual(getEventListeners(signal, 'abort'), [])
 })
 
 test('visits pending requests a bounded number of times, however many deadlines pass', async () => {

@@ -70,7 +70,8 @@ test('closes links that rest after 5 minutes, and then has no timer', async () =
   await world.run(4 * MINUTE_MS)
   assert.equal(a.links.describe().length, 8)
   await world.run(MINUTE_MS)
-  assert.deepEqual([a.links.describe().length, a.timers.size], [0, 0])
+  assert.equal(a.links.describe().length, 0)
+  assert.equal(a.timers.size, 0)
 })
 
 test('replaces a link that dies during a rest', async () => {

@@ -49,7 +49,8 @@ test('checks the peers once per turn with progress, and only during a wait', asy
   assert.deepEqual(tasks.length, 0)
   turn(5)
   await Promise.resolve()
-  assert.deepEqual([log, timers.size], [[], 0])
+  assert.deepEqual(log, [])
+  assert.equal(timers.size, 0)
 })
 
 test('waits for unsent responses and missed messages, until it is closed', async () => {
@@ -80,7 +81,8 @@ test('sets one timer for the earliest deadline, and ticks every 500 ms regardles
   for (const timeout of [100, 110]) void request({ timeout })
   assert.deepEqual([...timers], before)
   turn(100)
-  assert.deepEqual([...timers.values(), mock.callCount()], [1_110, 0])
+  assert.deepEqual([...timers.values()], [1_110])
+  assert.equal(mock.callCount(), 0)
   turn(400)
   assert.deepEqual(mock.callCount(), 1)
   const [late] = timers.keys()
@@ -88,7 +90,8 @@ test('sets one timer for the earliest deadline, and ticks every 500 ms regardles
   late()
   turn(500)
   void request({ timeout: 1 })
-  assert.deepEqual([timers.size, mock.callCount()], [0, 1])
+  assert.equal(timers.size, 0)
+  assert.equal(mock.callCount(), 1)
 })
 
 test('lets timeouts be 1 ms late for every 250 pending requests', () => {

@@ -57,7 +57,8 @@ test('adds, counts, updates and removes the entries of a key', async (t) => {
   handles[1].remove()
   handles[0].remove()
   assert.deepEqual(state(), [1, 1, ['z'], ['key']])
-  assert.deepEqual([a.metric('entries'), a.metric('entries.own')], [1, 1])
+  assert.equal(a.metric('entries'), 1)
+  assert.equal(a.metric('entries.own'), 1)
   assert.equal(handles[2].remove, handles[2].remove)
   handles[2].remove()
   assert.deepEqual(state(), [0, 0, [], []])
@@ -74,7 +75,8 @@ test('ignores a handle after its removal, and after close()', async (t) => {
   online.close()
   handle.update('ghost')
   handle.remove()
-  assert.deepEqual([online.size, valuesOf(online)], [0, []])
+  assert.equal(online.size, 0)
+  assert.deepEqual(valuesOf(online), [])
 })
 
 test('visits each key once in a loop that updates, adds and removes entries', async (t) => {
@@ -98,7 +100,9 @@ test('returns lists that later changes leave alone', async (t) => {
   const list = online.get('key')
   handle.remove()
   online.add('key', 3)
-  assert.deepEqual([list.length, changes[0].added.length, changes[0].removed.length], [2, 1, 0])
+  assert.equal(list.length, 2)
+  assert.equal(changes[0].added.length, 1)
+  assert.equal(changes[0].removed.length, 0)
 })
 
 test('copies and freezes values, but not the instances that a schema returns', async (t) => {
@@ -138,7 +142,8 @@ test('refuses invalid keys and values, and keeps the old value', async (t) => {
     assert.throws(() => write(nested(65)), { code: 'ERR_INVALID_PAYLOAD', message: /64 levels/ })
   }
   assert.throws(() => online.add(7 as unknown as string, null), INVALID_ARGUMENT)
-  assert.deepEqual([online.size, valuesOf(online)], [2, [largest]])
+  assert.equal(online.size, 2)
+  assert.deepEqual(valuesOf(online), [largest])
 })
 
 test('stores the output of the schema, and refuses what it refuses', async (t) => {
@@ -215,7 +220,8 @@ test('raises the error of a listener later, and completes the change', async (t)
   await assert.rejects(scene.advance(1), /a bug of the application/)
   const changes = changesOf(online)
   online.add('key', 2)
-  assert.deepEqual([changes.length, valuesOf(online)], [1, [1, 2]])
+  assert.equal(changes.length, 1)
+  assert.deepEqual(valuesOf(online), [1, 2])
 })
 
 test('leaves nothing behind when the last presence closes', async (t) => {
@@ -235,8 +241,12 @@ test('leaves nothing behind when the last presence closes', async (t) => {
   const changes = changesOf(here)
   here[Symbol.dispose]()
   await scene.advance(0)
-  assert.deepEqual([here.size, [...here.keys()], here.unreachable, changes], [0, [], [], []])
-  assert.deepEqual([held(), a.pendingRequests], [[2, 1, 1, 1], 0])
+  assert.equal(here.size, 0)
+  assert.deepEqual([...here.keys()], [])
+  assert.deepEqual(here.unreachable, [])
+  assert.deepEqual(changes, [])
+  assert.deepEqual(held(), [2, 1, 1, 1])
+  assert.equal(a.pendingRequests, 0)
   assert.throws(() => here.add('key', 1), INVALID_ARGUMENT)
   other.close()
   there.close()
@@ -244,7 +254,9 @@ test('leaves nothing behind when the last presence closes', async (t) => {
   scene.unknown = []
   a.sent.length = 0
   await scene.advance(31_000)
-  assert.deepEqual([held(), scene.timers.size, a.sent], [[0, 0], 0, []])
+  assert.deepEqual(held(), [0, 0])
+  assert.equal(scene.timers.size, 0)
+  assert.deepEqual(a.sent, [])
   await a.open()
   here.close()
   assert.deepEqual(held(), [2, 1, 1, 1])
@@ -257,7 +269,9 @@ test('leaves nothing behind if the process has no topic left', async (t) => {
   a.subscribe = (topic, handler) => (topic === TOPIC ? assert.fail('too many') : subscribe(topic, handler))
   await assert.rejects(a.open(), /too many/)
   await scene.advance(10)
-  assert.deepEqual([a.handlers.size, a.eventNames(), scene.timers.size], [0, [], 0])
+  assert.equal(a.handlers.size, 0)
+  assert.deepEqual(a.eventNames(), [])
+  assert.equal(scene.timers.size, 0)
 })
 
 test('closes after a shutdown, and opens no more', async (t) => {
@@ -272,7 +286,9 @@ test('closes after a shutdown, and opens no more', async (t) => {
   a.emit('messages-lost', { source: 'b' })
   a.emit('subscribers-changed', { topic: TOPIC })
   await scene.advance(5_000)
-  assert.deepEqual([here.size, a.handlers.size, a.sent.length], [0, 0, 1])
+  assert.equal(here.size, 0)
+  assert.equal(a.handlers.size, 0)
+  assert.equal(a.sent.length, 1)
 })
 
 for (const wait of ['listMs', 'readyMs', 'entries'] as const)
@@ -288,7 +304,11 @@ for (const wait of ['listMs', 'readyMs', 'entries'] as const)
     assert.equal(a.handlers.size, 0)
     a.sent.length = 0
     await scene.advance(900)
-    assert.deepEqual([a.sent, [...scene.timers].filter(({ hasRef }) => hasRef)], [[], []])
+    assert.deepEqual(a.sent, [])
+    assert.deepEqual(
+      [...scene.timers].filter(({ hasRef }) => hasRef),
+      [],
+    )
   })
 
 test('ignores its signal once it is open, and closes if opening fails', async (t) => {

@@ -27,5 +27,6 @@ test('shares one part of the budget among adapters, and leaves room that others 
   assert.equal(flood(), 14)
   open()
   await Promise.all(backlogs.map((backlog) => backlog.flushed()))
-  assert.deepEqual([published, memory.backlog.bytes], [200, 0])
+  assert.equal(published, 200)
+  assert.equal(memory.backlog.bytes, 0)
 })

@@ -11,13 +11,14 @@ const config = (...args: string[]) => configure(parseFlags(agentFlags(), args), 
 
 test('takes port, protocol and leave of Consul agents, unless others are set', () => {
   const { cluster, consul, leaveOnTerminate } = config('-consul=dc1', '-node=web-1', '-advertise=10.0.0.5')
-  assert.deepEqual([consul, leaveOnTerminate], ['dc1', true])
-  assert.deepEqual(
-    [cluster.bind, cluster.advertise, cluster.protocolVersion],
-    ['0.0.0.0:8301', '10.0.0.5:8301', 4],
-  )
+  assert.equal(consul, 'dc1')
+  assert.equal(leaveOnTerminate, true)
+  assert.equal(cluster.bind, '0.0.0.0:8301')
+  assert.equal(cluster.advertise, '10.0.0.5:8301')
+  assert.equal(cluster.protocolVersion, 4)
   const other = config('-consul=dc1', '-node=web-1', '-bind=10.0.0.5:9000', '-protocol=5').cluster
-  assert.deepEqual([other.bind, other.protocolVersion], ['10.0.0.5:9000', 5])
+  assert.equal(other.bind, '10.0.0.5:9000')
+  assert.equal(other.protocolVersion, 5)
 })
 
 test('needs a name, since the host name belongs to the Consul agent', () => {

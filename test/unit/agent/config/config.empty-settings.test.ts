@@ -30,16 +30,14 @@ test('takes a setting without a value for one that is not set', () => {
   for (const value of ['', null]) {
     const file = JSON.stringify(Object.fromEntries(durations.map((name) => [name, value])))
     const found = config([], file)
-    assert.deepEqual(
-      [found.retryInterval, found.handlerTimeout, found.cluster],
-      [retryInterval, handlerTimeout, cluster],
-    )
+    assert.equal(found.retryInterval, retryInterval)
+    assert.equal(found.handlerTimeout, handlerTimeout)
+    assert.deepEqual(found.cluster, cluster)
   }
   const found = config(['-retry-interval=', '-broadcast-timeout=', '-handler-timeout='])
-  assert.deepEqual(
-    [found.retryInterval, found.handlerTimeout, found.cluster],
-    [retryInterval, handlerTimeout, cluster],
-  )
+  assert.equal(found.retryInterval, retryInterval)
+  assert.equal(found.handlerTimeout, handlerTimeout)
+  assert.deepEqual(found.cluster, cluster)
 })
 
 test('takes null in lists and tags for an empty text', () => {

@@ -36,10 +36,8 @@ test('tests only the members that have changed, also after a look-up by name', (
   ] as const) {
     tested = ''
     selection.select(members, { name: 'a' })
-    assert.deepEqual(
-      [selection.select(members, { status: 'alive' }).length, tested],
-      [members.length, expected],
-    )
+    assert.equal(selection.select(members, { status: 'alive' }).length, members.length)
+    assert.equal(tested, expected)
   }
 })
 

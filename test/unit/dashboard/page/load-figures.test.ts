@@ -51,5 +51,6 @@ test('has no rates at the first reading', () => {
 test('shows nothing for a process without messaging, and detects that it is another one', () => {
   const idle = messagingRecord([], 5_000)
   assert.deepEqual(loadFigures(idle, idle), [])
-  assert.deepEqual([isReset(BEFORE, idle), isReset(idle, BEFORE)], [true, false])
+  assert.equal(isReset(BEFORE, idle), true)
+  assert.equal(isReset(idle, BEFORE), false)
 })

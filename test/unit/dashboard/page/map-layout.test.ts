@@ -47,5 +47,6 @@ test('puts members of one location beside each other, and leaves them there', ()
 
 test('lays out a cluster of which nothing is known yet', () => {
   const { points, rings } = new MapLayout().layOut([path('self', null), path('b', null)], 'self')
-  assert.deepEqual([points.size, rings.length], [2, 0])
+  assert.equal(points.size, 2)
+  assert.equal(rings.length, 0)
 })

@@ -57,7 +57,8 @@ test('shows a suspicion until it is refuted or the member fails, and probes that
   table.locate([path('b', 1, 'UDP fails, TCP works')])
   assert.equal(table.row('b')?.condition, 'half-open')
   table.apply({ type: 'member-failed', at: 3, members: [member('b', {}, 'failed')], accusers: ['a'] })
-  assert.deepEqual([table.counts().failed, table.row('b')?.path?.rtt], [1, 1])
+  assert.equal(table.counts().failed, 1)
+  assert.equal(table.row('b')?.path?.rtt, 1)
   table.apply({ type: 'member-reap', at: 4, members: [member('b')] })
   assert.equal(table.size, 1)
 })
@@ -67,5 +68,6 @@ test('derives open suspicions from the events of a snapshot', () => {
   const members = [member('a'), { ...member('b'), changedAt: 20 }, { ...member('c'), changedAt: 5 }]
   const suspicion = (name: string) => ({ type: 'suspect', at: 10, member: name, accuser: 'a' }) as const
   table.replace({ self: 'a', now: 30, members, events: [suspicion('b'), suspicion('c')] })
-  assert.deepEqual([table.row('b')?.condition, table.row('c')?.condition], ['alive', 'suspect'])
+  assert.equal(table.row('b')?.condition, 'alive')
+  assert.equal(table.row('c')?.condition, 'suspect')
 })

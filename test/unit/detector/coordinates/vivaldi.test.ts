@@ -394,7 +394,10 @@ function replay(name: string): Outcome {
   )
   const { average, greatest } = errors(clients, truth)
   if (name === 'drift') assert.equal(drift(clients), driftAfter)
-  else assert.deepEqual([average, greatest], [scenario.errorAvg, scenario.errorMax])
+  else {
+    assert.equal(average, scenario.errorAvg)
+    assert.equal(greatest, scenario.errorMax)
+  }
   return { clients, average, greatest }
 }
 

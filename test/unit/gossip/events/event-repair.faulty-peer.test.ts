@@ -65,7 +65,8 @@ for (const [where, claim] of Object.entries(CLAIMS)) {
       assert.deepEqual(announced(member), [1])
       member.receive(numbered('a', 2))
       assert.deepEqual(member.heard(), ['a-2'])
-      assert.deepEqual([member.stats()['drop.event-number'], member.stats()['events.held']], [1, 0])
+      assert.equal(member.stats()['drop.event-number'], 1)
+      assert.equal(member.stats()['events.held'], 0)
     }
   })
 
@@ -128,7 +129,9 @@ test('takes nothing back for a history that it has not asked for, or that confir
     answer({ poll: poll + 1, milestones: milestones([1, 0]) }),
     answer({ poll, milestones: milestones([3, 0]) }),
   )
-  assert.deepEqual([more, announced(member), member.stats()['drop.event-number']], [[], [3], undefined])
+  assert.deepEqual(more, [])
+  assert.deepEqual(announced(member), [3])
+  assert.equal(member.stats()['drop.event-number'], undefined)
 })
 
 test('takes nothing back for the history of a member other than the sender', () => {
@@ -192,7 +195,8 @@ test('drops a sequence of a state that is out of bounds, and merges the others',
   ]
   member.merge({ sequences: [...wrong, sequence(LONG_NAME.slice(1), milestones([1, 0], [4, 0]))] })
   member.merge({ from: utf8(LONG_NAME), sequences: [sequence('d', milestones([1, 0]))] })
-  assert.deepEqual([announced(member), member.stats()['drop.event-stream']], [[4], 5])
+  assert.deepEqual(announced(member), [4])
+  assert.equal(member.stats()['drop.event-stream'], 5)
 })
 
 test('drops events and repair messages that are out of bounds', () => {
@@ -213,8 +217,11 @@ test('drops events and repair messages that are out of bounds', () => {
   member.ask({ source: utf8(LONG_NAME), poll: 1, since: 1 })
   member.ask({ from: utf8(LONG_NAME) })
   member.ask({ ranges: [1, HUGE] })
-  assert.deepEqual([member.heard(), announced(member), member.messages(SERF.eventAnswer)], [[], [1], []])
-  assert.deepEqual([member.stats()['drop.user-event'], member.stats()['drop.event-repair']], [4, 10])
+  assert.deepEqual(member.heard(), [])
+  assert.deepEqual(announced(member), [1])
+  assert.deepEqual(member.messages(SERF.eventAnswer), [])
+  assert.equal(member.stats()['drop.user-event'], 4)
+  assert.equal(member.stats()['drop.event-repair'], 10)
   assert.ok(!events.some((event) => member.hasGossiped(event)))
 })
 
@@ -226,7 +233,8 @@ test('drops events and confirmations of its own sequence that it has not sent', 
   member.receive(numbered('self', 129, processNumber), numbered('self', WRONG, processNumber, 1))
   member.receive(answer({ source, processNumber, first: 0, poll: 16 * WRONG }))
   member.send()
-  assert.deepEqual([member.heard(), announced(member)], [['own'], [129]])
+  assert.deepEqual(member.heard(), ['own'])
+  assert.deepEqual(announced(member), [129])
   assert.equal(member.stats()['drop.event-number'], 3)
 })
 
@@ -256,7 +264,8 @@ test('drops a suspicion or a death with an overlong witness', () => {
     writeSuspect(writer, type, { incarnation: 1, name: utf8('a'), from: utf8('b'), evidence })
     member.receive(writer.copy())
   }
-  assert.deepEqual([member.stats()['drop.suspect'], member.stats()['drop.dead']], [1, 1])
+  assert.equal(member.stats()['drop.suspect'], 1)
+  assert.equal(member.stats()['drop.dead'], 1)
 })
 
 test('keeps no watch connection for an overlong name', () => {
@@ -269,7 +278,8 @@ test('keeps no watch connection for an overlong name', () => {
     member.gossip.receive({ type: 'stream-data', stream: id + 1, bytes }, member.now)
     member.advance(0)
   }
-  assert.deepEqual([member.closedStreams, member.stats()['drop.stream-ping']], [[2], 1])
+  assert.deepEqual(member.closedStreams, [2])
+  assert.equal(member.stats()['drop.stream-ping'], 1)
 })
 
 test('orders and repairs events whose numbers and times pass 32 bits', () => {

@@ -37,7 +37,10 @@ test('reports a restart after a higher incarnation and a new join intent', () =>
     lone.advance(3_000)
     lone.receive(words[1], ...AGAIN)
     const [{ name, incarnation, previous }, ...more] = restarts(lone)
-    assert.deepEqual([name, incarnation, previous.incarnation, more], ['peer', 4, 3, []])
+    assert.equal(name, 'peer')
+    assert.equal(incarnation, 4)
+    assert.equal(previous.incarnation, 3)
+    assert.deepEqual(more, [])
   }
 })
 
@@ -157,7 +160,8 @@ test('outranks an earlier process whose clock was ahead', () => {
 test('orders processes across the wrap of their generations', () => {
   const reported = (old: number, generation: number) =>
     reportedAfter([stamped({ ...OLD, generation: old }), stamped({ ...NEW, generation })])
-  assert.deepEqual([reported(2 ** 32 - 1, 0), reported(0, 2 ** 32 - 1)], [[NEW.id], []])
+  assert.deepEqual(reported(2 ** 32 - 1, 0), [NEW.id])
+  assert.deepEqual(reported(0, 2 ** 32 - 1), [])
 
   const lone = new LoneGossip()
   const { members, self } = lone.gossip.context

@@ -12,7 +12,9 @@ test('doubles the delay between failed dials up to 5 s, and asks for one probe',
   await publish('t', 'x')
   await run(12_000)
   assert.deepEqual(b.dialTimes, [0, 50, 150, 350, 750, 1_550, 3_150, 6_350, 11_350])
-  assert.deepEqual([a.probed, a.stats['links.broken'], states()], [['b'], 9, 'retrying'])
+  assert.deepEqual(a.probed, ['b'])
+  assert.equal(a.stats['links.broken'], 9)
+  assert.equal(states(), 'retrying')
   assert.deepEqual(a.links.describe(), [
     {
       member: 'b',
@@ -38,10 +40,9 @@ test('keeps a request for 2 s while the member refuses links, and dials every 20
   b.answer = 'refusal'
   const reply = await request()
   await run(2_000)
-  assert.deepEqual(
-    [reply.state, a.probed, b.dialTimes.slice(0, 6)],
-    ['pending', [], [0, 50, 150, 350, 550, 750]],
-  )
+  assert.equal(reply.state, 'pending')
+  assert.deepEqual(a.probed, [])
+  assert.deepEqual(b.dialTimes.slice(0, 6), [0, 50, 150, 350, 550, 750])
   await run(200)
   assert.equal(reply.state, 'unreachable')
   assert.equal((await request()).state, 'unreachable')
@@ -51,7 +52,8 @@ test('grants the same time after the receiver has asked for a new link', async (
   const { b, link, timeUntil, request } = await linked()
   b.answer = 'reset'
   await link.send('retire')
-  assert.deepEqual([link.isClosed, b.dials.length], [true, 1])
+  assert.equal(link.isClosed, true)
+  assert.equal(b.dials.length, 1)
   const reply = await request()
   assert.equal(await timeUntil(() => reply.state === 'unreachable'), 2_150)
 })
@@ -74,7 +76,8 @@ for (const [answer, ms] of [
     const reply = await request('t', { timeout: 60_000 })
     assert.equal(states(), 'connecting')
     assert.deepEqual(await timeUntil(() => reply.state === 'unreachable'), ms)
-    assert.deepEqual([b.dials.length, b.link.isClosed], [1, true])
+    assert.equal(b.dials.length, 1)
+    assert.equal(b.link.isClosed, true)
   })
 
 test('reads a greeting in pieces, and the frames behind it', async () => {
@@ -109,10 +112,14 @@ test('dials 32 members at a time, and 32 more for requests', async () => {
   assert.equal(dials(), 34)
   for (const name of numbers(99).slice(59)) watch(a.request(name, 't'))
   await run()
-  assert.deepEqual([dials(), all[59].dials.length, all[60].dials.length], [66, 0, 1])
+  assert.equal(dials(), 66)
+  assert.equal(all[59].dials.length, 0)
+  assert.equal(all[60].dials.length, 1)
   all[99].list('failed')
   await run(500)
-  assert.deepEqual([dials(), all[98].dials.length, all[99].dials.length], [98, 1, 0])
+  assert.equal(dials(), 98)
+  assert.equal(all[98].dials.length, 1)
+  assert.equal(all[99].dials.length, 0)
 })
 
 test('makes a new opener if the keys change during a dial, and connects to no member that fails then', async () => {
@@ -125,7 +132,8 @@ test('makes a new opener if the keys change during a dial, and connects to no me
   a.links.receive({ type: 'link-keys', keys: [] })
   openers[0]()
   await run()
-  assert.deepEqual([openers.length, world.connections.length], [2, 0])
+  assert.equal(openers.length, 2)
+  assert.equal(world.connections.length, 0)
   b.list('failed')
   openers[1]()
   await run()
@@ -148,12 +156,17 @@ test('dials the next link only when the old one is read, and keeps that for its 
   const reply = await request()
   await link.send('retire')
   await publish('t', 'new')
-  assert.deepEqual([link.take(), states(), b.dials.length], ['message t =old, request t', 'closing', 1])
+  assert.equal(link.take(), 'message t =old, request t')
+  assert.equal(states(), 'closing')
+  assert.equal(b.dials.length, 1)
   await link.resume()
-  assert.deepEqual([link.take(), b.link.take(), states()], ['complete', 'message t =new', 'closing,open'])
+  assert.equal(link.take(), 'complete')
+  assert.equal(b.link.take(), 'message t =new')
+  assert.equal(states(), 'closing,open')
   await link.send('retire', 'throttle t')
   await publish('t', 'next')
-  assert.deepEqual([b.link.take(), b.dials.length], ['message t =next', 2])
+  assert.equal(b.link.take(), 'message t =next')
+  assert.equal(b.dials.length, 2)
   await b.link.send('throttle t')
   await publish('t')
   assert.deepEqual(
@@ -164,7 +177,9 @@ test('dials the next link only when the old one is read, and keeps that for its 
     ],
   )
   await link.send('response #last =late')
-  assert.deepEqual([reply.state, link.isClosed, states()], ['late', true, 'open'])
+  assert.equal(reply.state, 'late')
+  assert.equal(link.isClosed, true)
+  assert.equal(states(), 'open')
 })
 
 test('keeps a replaced link alive for a long request, and closes it when the member fails', async () => {
@@ -187,15 +202,16 @@ test('sends its whole queue on a last link, and dials again only for a reason', 
   await link.send('throttle t')
   await publish('t', 'queued')
   await link.send('retire #1')
-  assert.deepEqual([states(), (await request('t', { process: 8 })).state], ['closing', 'not-alive'])
+  assert.equal(states(), 'closing')
+  assert.equal((await request('t', { process: 8 })).state, 'not-alive')
   await link.send('resume t')
-  assert.deepEqual([link.take(), link.isClosed], ['message t =queued, complete', true])
+  assert.equal(link.take(), 'message t =queued, complete')
+  assert.equal(link.isClosed, true)
   await publish('t', 'missed')
   await run(1_000)
-  assert.deepEqual(
-    [b.dials.length, a.links.ending.mayLackSince(0), a.stats['links.messages.dropped'] ?? 0],
-    [1, false, 0],
-  )
+  assert.equal(b.dials.length, 1)
+  assert.equal(a.links.ending.mayLackSince(0), false)
+  assert.equal(a.stats['links.messages.dropped'] ?? 0, 0)
   b.list('alive')
   await run()
   assert.equal(b.link.take(), 'gap')
@@ -218,7 +234,8 @@ test('sends its queue on a link that is declared the last one while it opens', a
   await b.link.send('retire #1')
   assert.equal(b.link.take(), '')
   await b.link.resume()
-  assert.deepEqual([b.link.take(), b.link.isClosed], ['message t =x, complete', true])
+  assert.equal(b.link.take(), 'message t =x, complete')
+  assert.equal(b.link.isClosed, true)
 })
 
 for (const [first, sent] of [
@@ -241,7 +258,8 @@ test('pings its link at a restart, and closes it only if the process is another 
   for (const id of [undefined, 7]) {
     a.links.onMemberRestarted('b', id)
     await run()
-    assert.deepEqual([link.take('sync'), link.isClosed], ['sync', false])
+    assert.equal(link.take('sync'), 'sync')
+    assert.equal(link.isClosed, false)
   }
   a.links.onMemberRestarted('b', 8)
   await run()
@@ -282,11 +300,13 @@ test('ends the backoff at a restart, a change of the member, a request and a rep
 test('dials once to learn that a process is not the current one', async () => {
   const { a, b, request } = await linked()
   for (const dials of [2, 2]) {
-    assert.deepEqual([(await request('t', { process: 8 })).state, b.dials.length], ['not-alive', dials])
+    assert.equal((await request('t', { process: 8 })).state, 'not-alive')
+    assert.equal(b.dials.length, dials)
   }
   void a.links.sender.publish('t', 'x', 'b', { process: 8 })
   await request('t', { process: 7 })
-  assert.deepEqual([b.link.take(), b.dials.length], ['request t', 2])
+  assert.equal(b.link.take(), 'request t')
+  assert.equal(b.dials.length, 2)
   b.hello = { process: 8 }
   await b.link.close()
   await request('any')
@@ -357,10 +377,12 @@ for (const [topics, watches] of [
     const { a, b, publish, request } = new Script()
     b.topics = numbers(topics)
     await request()
-    assert.deepEqual([b.link.count('watch'), a.links.describe()[0].topics], [watches, topics])
+    assert.equal(b.link.count('watch'), watches)
+    assert.equal(a.links.describe()[0].topics, topics)
     await publish('0')
     await b.link.send('subscribe more')
-    assert.deepEqual([b.link.count('watch'), a.links.describe()[0].topics], [1, topics + 1])
+    assert.equal(b.link.count('watch'), 1)
+    assert.equal(a.links.describe()[0].topics, topics + 1)
   })
 
 test('introduces itself with the time since its join', async () => {
@@ -368,7 +390,8 @@ test('introduces itself with the time since its join', async () => {
   await run(350)
   await request()
   const { joinedForMs, process } = readHello(b.link.frames[0].payload)
-  assert.deepEqual([joinedForMs, process], [250, a.id])
+  assert.equal(joinedForMs, 250)
+  assert.equal(process, a.id)
 })
 
 test('needs no topics for a named message, and no check or goodbye to replace an unused link', async () => {
@@ -380,10 +403,8 @@ test('needs no topics for a named message, and no check or goodbye to replace an
   first.take()
   await first.send('retire')
   await publish('t', '', 'b')
-  assert.deepEqual(
-    [first.take('sync', 'unknown', 'complete'), b.link.take('watch', 'message')],
-    ['', 'message t'],
-  )
+  assert.equal(first.take('sync', 'unknown', 'complete'), '')
+  assert.equal(b.link.take('watch', 'message'), 'message t')
 })
 
 test('starts its backoff anew when the member has failed or moved', async () => {
@@ -394,13 +415,8 @@ test('starts its backoff anew when the member has failed or moved', async () => 
   b.list('failed')
   b.list('alive')
   await run(100)
-  assert.deepEqual(
-    [b.dialTimes, a.probed],
-    [
-      [0, 50, 150, 200, 250],
-      ['b', 'b'],
-    ],
-  )
+  assert.deepEqual(b.dialTimes, [0, 50, 150, 200, 250])
+  assert.deepEqual(a.probed, ['b', 'b'])
 })
 
 test('fails a request at once if a link ends in its handshake', async () => {
@@ -420,7 +436,8 @@ test('sends nothing more on a link that it has replaced', async () => {
   void link.send('sync')
   world.schedule.at(world.now, () => void a.publish('t'))
   await run()
-  assert.deepEqual([link.take(), b.link.take()], ['', 'request t, message t'])
+  assert.equal(link.take(), '')
+  assert.equal(b.link.take(), 'request t, message t')
 })
 
 test('shows the error of the next link only for that one', async () => {

@@ -94,7 +94,8 @@ test('tries eight times to open a port that is taken', async () => {
     await run(2_000)
     await link.send('sync')
   }
-  assert.deepEqual([attempts, link.take()], [8, ''])
+  assert.equal(attempts, 8)
+  assert.equal(link.take(), '')
 })
 
 test('keeps an offer for 5 s, with at most 256 connections that have no token', async () => {
@@ -105,16 +106,15 @@ test('keeps an offer for 5 s, with at most 256 connections that have no token', 
     strangers.slice(0, 2).map(({ isClosed }) => isClosed),
     [true, false],
   )
-  assert.deepEqual([await timeUntil(() => world.listeners.size === 1), world.openConnections], [5_500, []])
+  assert.equal(await timeUntil(() => world.listeners.size === 1), 5_500)
+  assert.deepEqual(world.openConnections, [])
 })
 
 test('withdraws the offer of a link that has ended', async () => {
   const { world, link, timeUntil, identify } = await offered()
   await link.close()
-  assert.deepEqual(
-    [(await identify()).isClosed, await timeUntil(() => world.listeners.size === 1)],
-    [true, 500],
-  )
+  assert.equal((await identify()).isClosed, true)
+  assert.equal(await timeUntil(() => world.listeners.size === 1), 500)
 })
 
 test('closes its port at the shutdown', async () => {
@@ -129,12 +129,14 @@ test('holds the bytes and the end of the direct connection until the first one h
   await direct.send('message t =2')
   await direct.close()
   await link.send('message t =1')
-  assert.deepEqual(
-    [a.log, a.stats['links.held.bytes'], link.isClosed, world.listeners.size],
-    [['1'], 12, false, 1],
-  )
+  assert.deepEqual(a.log, ['1'])
+  assert.equal(a.stats['links.held.bytes'], 12)
+  assert.equal(link.isClosed, false)
+  assert.equal(world.listeners.size, 1)
   await link.send('moved')
-  assert.deepEqual([a.log, a.stats['links.held.bytes'], link.isClosed], [['1', '2'], 0, true])
+  assert.deepEqual(a.log, ['1', '2'])
+  assert.equal(a.stats['links.held.bytes'], 0)
+  assert.equal(link.isClosed, true)
 })
 
 test('closes a link whose early bytes exceed the memory', async () => {
@@ -144,7 +146,9 @@ test('closes a link whose early bytes exceed the memory', async () => {
     assert.equal(link.isClosed, false)
     await direct.send(Buffer.alloc(bytes))
   }
-  assert.deepEqual([link.isClosed, direct.isClosed, a.stats['links.held.bytes']], [true, true, 0])
+  assert.equal(link.isClosed, true)
+  assert.equal(direct.isClosed, true)
+  assert.equal(a.stats['links.held.bytes'], 0)
 })
 
 test('closes both connections if the first ends before the move', async () => {
@@ -167,7 +171,8 @@ for (const [isSending, ms] of [
       if (isSending) await direct.send('sync')
       await run(500)
     }
-    assert.deepEqual([world.now, direct.frames], [ms, []])
+    assert.equal(world.now, ms)
+    assert.deepEqual(direct.frames, [])
   })
 
 test('answers each keep-alive once, and takes nothing else on the first connection', async (t) => {
@@ -175,7 +180,8 @@ test('answers each keep-alive once, and takes nothing else on the first connecti
   const direct = await identify()
   await link.send('moved')
   await direct.send('request t #1')
-  assert.deepEqual([link.take(), direct.take()], ['moved', 'response #1'])
+  assert.equal(link.take(), 'moved')
+  assert.equal(direct.take(), 'response #1')
   const read = t.mock.method(link, 'read')
   for (const count of [0, 1]) {
     await run(1_500)
@@ -189,12 +195,15 @@ test('answers each keep-alive once, and takes nothing else on the first connecti
 test('takes one offer, moves when the token returns, and ends with the direct connection', async () => {
   const { a, link, directs, offer } = await offering()
   await offer()
-  assert.deepEqual([directs.length, link.take()], [1, ''])
+  assert.equal(directs.length, 1)
+  assert.equal(link.take(), '')
   await directs[0].send(TOKEN)
   await link.send('moved')
-  assert.deepEqual([link.take(), a.links.describe()[0].path], ['moved', 'direct'])
+  assert.equal(link.take(), 'moved')
+  assert.equal(a.links.describe()[0].path, 'direct')
   await directs[0].close()
-  assert.deepEqual([link.isClosed, a.links.describe()[0].error], [true, 'the connection was reset'])
+  assert.equal(link.isClosed, true)
+  assert.equal(a.links.describe()[0].error, 'the connection was reset')
 })
 
 for (const [name, reply, ms] of [
@@ -205,7 +214,8 @@ for (const [name, reply, ms] of [
   test(`takes no offer for 10 minutes after a port has sent ${name}`, async () => {
     const { a, b, link, timeUntil, request, directs, offer } = await offering()
     await directs[0].send(reply)
-    assert.deepEqual([await timeUntil(() => directs[0].isClosed), link.isClosed], [ms, false])
+    assert.equal(await timeUntil(() => directs[0].isClosed), ms)
+    assert.equal(link.isClosed, false)
     for (const [laterMs, count] of [
       [599_999, 1],
       [1, 2],
@@ -214,10 +224,8 @@ for (const [name, reply, ms] of [
       await b.link.close()
       await request()
       await offer()
-      assert.deepEqual(
-        [directs.length, readHello(b.link.frames[0].payload).features !== OWN_FEATURES],
-        [count, count === 2],
-      )
+      assert.equal(directs.length, count)
+      assert.equal(readHello(b.link.frames[0].payload).features !== OWN_FEATURES, count === 2)
     }
   })
 
@@ -237,7 +245,8 @@ test('closes a link for a malformed offer, and for a move without a connection',
   for (const frame of [`offer #0 =${TOKEN}`, `offer #65536 =${TOKEN}`, 'offer #1 =short', 'moved']) {
     const { a, link } = await linked()
     await link.send(frame)
-    assert.deepEqual([link.isClosed, a.stats['links.violations']], [true, 1])
+    assert.equal(link.isClosed, true)
+    assert.equal(a.stats['links.violations'], 1)
   }
 })
 

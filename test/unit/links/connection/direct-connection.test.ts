@@ -23,7 +23,8 @@ async function scene(options: ClusterOptions = {}, ofReceiver: ClusterOptions = 
   }
   const assertComplete = async () => {
     await world.run(20_000)
-    assert.deepEqual([b.log, world.listeners.size], [numbers(sent), 0])
+    assert.deepEqual(b.log, numbers(sent))
+    assert.equal(world.listeners.size, 0)
   }
   return { world, a, b, stream, assertComplete }
 }
@@ -43,7 +44,8 @@ for (const [name, options] of Object.entries({ 'without keys': {}, 'with keys': 
       await stream(300)
       assert.equal(resultOf(await world.outcome(large)).length, 3 * MiB)
       await assertComplete()
-      assert.deepEqual([pathsOf(a), pathsOf(b)], [['direct'], ['direct']])
+      assert.deepEqual(pathsOf(a), ['direct'])
+      assert.deepEqual(pathsOf(b), ['direct'])
     }
   })
 
@@ -79,11 +81,9 @@ test('stays on the first connection if the port refuses, drops or is another ser
     a.links.sender.peers[0].retire()
     await stream(100)
     await assertComplete()
-    assert.deepEqual(
-      [pathsOf(a), world.lastPort, world.openConnections.length],
-      [['relayed'], port, 1],
-      fault,
-    )
+    assert.deepEqual(pathsOf(a), ['relayed'], fault)
+    assert.equal(world.lastPort, port, fault)
+    assert.equal(world.openConnections.length, 1, fault)
   }
 })
 
@@ -119,9 +119,10 @@ test('closes connections without the token, and still takes the right one', asyn
   await stream(100)
   await assertComplete()
   assert.deepEqual(
-    [strangers.map(({ isClosed }) => isClosed), pathsOf(a)],
-    [[true, true, true, true], ['direct']],
+    strangers.map(({ isClosed }) => isClosed),
+    [true, true, true, true],
   )
+  assert.deepEqual(pathsOf(a), ['direct'])
 })
 
 test('replaces a direct connection that has died silently within 10 s', async () => {
@@ -132,10 +133,9 @@ test('replaces a direct connection that has died silently within 10 s', async ()
   const from = world.now
   const outcome = await world.outcome(a.request('b', 'echo', '', { timeout: 60_000 }))
   const next = await world.outcome(a.request('b', 'echo', 'ok'))
-  assert.deepEqual(
-    [resultOf(outcome), resultOf(next), world.now - from < 10_000],
-    ['broken, may have run', 'ok', true],
-  )
+  assert.equal(resultOf(outcome), 'broken, may have run')
+  assert.equal(resultOf(next), 'ok')
+  assert.ok(world.now - from < 10_000)
 })
 
 test('replaces a moved link without a loss when its key is removed', async () => {
@@ -145,7 +145,11 @@ test('replaces a moved link without a loss when its key is removed', async () =>
   for (const keys of [[NEW_KEY, KEY], [NEW_KEY]]) for (const { host } of [a, b]) host.setKeys(...keys)
   await stream(100)
   await assertComplete()
-  assert.deepEqual([old.map(({ isClosed }) => isClosed), pathsOf(a)], [[true, true], ['direct']])
+  assert.deepEqual(
+    old.map(({ isClosed }) => isClosed),
+    [true, true],
+  )
+  assert.deepEqual(pathsOf(a), ['direct'])
 })
 
 test('ends a moved link whose first connection is closed, even if the peer keeps sending', async () => {
@@ -157,7 +161,8 @@ test('ends a moved link whose first connection is closed, even if the peer keeps
   first.other.reset()
   const request = a.request('b', 'hang', '', { timeout: 60_000 })
   await stream(12_000, () => direct.isClosed)
-  assert.deepEqual([direct.isClosed, resultOf(await world.outcome(request))], [true, 'broken, may have run'])
+  assert.equal(direct.isClosed, true)
+  assert.equal(resultOf(await world.outcome(request)), 'broken, may have run')
 })
 
 test('stays on the first connection if the caller is blocked until the offer has expired', async () => {
@@ -185,14 +190,13 @@ test('completes a move without further traffic, and settles the requests from be
   )
   await stream(100, () => world.listeners.size > 0)
   await world.run(10)
-  assert.deepEqual([pathsOf(a), pathsOf(b)], [['direct'], ['direct']])
+  assert.deepEqual(pathsOf(a), ['direct'])
+  assert.deepEqual(pathsOf(b), ['direct'])
   await world.run(1_000)
+  assert.deepEqual((await Promise.all(requests)).map(resultOf), ['late', 'timeout, may have run'])
   assert.deepEqual(
-    [(await Promise.all(requests)).map(resultOf), signals.map(({ aborted }) => aborted)],
-    [
-      ['late', 'timeout, may have run'],
-      [false, true],
-    ],
+    signals.map(({ aborted }) => aborted),
+    [false, true],
   )
 })
 
@@ -212,5 +216,6 @@ test('serves the offers to many callers with one port', async () => {
   const callers = numbers(20).map((name) => world.add(name))
   for (let i = 0; i < 30; i++)
     await world.outcome(Promise.all(callers.map((one) => one.request('b', 'echo'))))
-  assert.deepEqual([new Set(callers.flatMap(pathsOf)), world.lastPort], [new Set(['direct']), 10_001])
+  assert.deepEqual(new Set(callers.flatMap(pathsOf)), new Set(['direct']))
+  assert.equal(world.lastPort, 10_001)
 })

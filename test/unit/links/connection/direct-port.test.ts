@@ -58,7 +58,8 @@ test('neither offers, dials nor accepts after its end', async () => {
   link.isClosed = true
   await Promise.all([...started, port.close(), port.close()])
   events().accepted(1, '127.0.0.1', 1)
-  assert.deepEqual([log, port.isActive], [['unbound', 'destroyed'], false])
+  assert.deepEqual(log, ['unbound', 'destroyed'])
+  assert.equal(port.isActive, false)
 })
 
 test('holds a bounded number of bytes that overtake the move, until it catches up', () => {
@@ -70,5 +71,6 @@ test('holds a bounded number of bytes that overtake the move, until it catches u
   direct.isReading = true
   direct.catchUp()
   direct.catchUp()
-  assert.deepEqual([log, memory.bytes], [['too much has arrived during the move'], 0])
+  assert.deepEqual(log, ['too much has arrived during the move'])
+  assert.equal(memory.bytes, 0)
 })

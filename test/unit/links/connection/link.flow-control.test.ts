@@ -44,9 +44,10 @@ test('fails only the queued requests of a saturated topic', async () => {
   await publish('t')
   await link.send('saturated t', 'saturated v', 'resume t')
   assert.deepEqual(
-    [all.map(({ state }) => state), link.take()],
-    [['pending', 'full', 'pending'], 'request t, message t'],
+    all.map(({ state }) => state),
+    ['pending', 'full', 'pending'],
   )
+  assert.equal(link.take(), 'request t, message t')
 })
 
 test('keeps 1 MiB in flight, and makes a publisher wait above another 1 MiB', async () => {
@@ -55,12 +56,14 @@ test('keeps 1 MiB in flight, and makes a publisher wait above another 1 MiB', as
   const all = []
   for (let i = 0; i < 32; i++) all.push(await publish('t', BLOCK))
   const other = await publish('u', '', 'b')
-  assert.deepEqual(
-    [link.unconfirmed, all[30].state, all[31].state, other.state],
-    [MiB, 'resolved', 'pending', 'pending'],
-  )
+  assert.equal(link.unconfirmed, MiB)
+  assert.equal(all[30].state, 'resolved')
+  assert.equal(all[31].state, 'pending')
+  assert.equal(other.state, 'pending')
   await link.confirm(1)
-  assert.deepEqual([link.count('message'), all[31].state, other.state], [17, 'resolved', 'resolved'])
+  assert.equal(link.count('message'), 17)
+  assert.equal(all[31].state, 'resolved')
+  assert.equal(other.state, 'resolved')
   await link.send(`credit #${link.unconfirmed + 1}`)
   assert.equal(link.isClosed, true)
 })
@@ -146,7 +149,8 @@ test('finishes a large payload whose topic is throttled or saturated meanwhile',
   const reply = await request('t', { payload: Buffer.alloc(MiB + 128 * KiB) })
   await link.send('throttle t', 'saturated t')
   await link.confirm()
-  assert.deepEqual([link.count('part'), reply.state], [18, 'pending'])
+  assert.equal(link.count('part'), 18)
+  assert.equal(reply.state, 'pending')
 })
 
 test('abandons a large request with an empty part', async () => {
@@ -156,10 +160,9 @@ test('abandons a large request with an empty part', async () => {
   await run(600)
   link.take()
   await link.confirm()
-  assert.deepEqual(
-    [link.take('part', 'cancel', 'deadline'), reply.state, a.stats['links.queued.bytes']],
-    ['part', 'timeout', 0],
-  )
+  assert.equal(link.take('part', 'cancel', 'deadline'), 'part')
+  assert.equal(reply.state, 'timeout')
+  assert.equal(a.stats['links.queued.bytes'], 0)
 })
 
 for (const [windowBytes, rtts, expected] of [
@@ -208,17 +211,20 @@ test('times out each request on time, and cancels only those that the receiver h
   ]) {
     const reply = await request()
     await link.send(frame, frame)
-    assert.deepEqual([reply.state, link.take()], [expected, 'request t'])
+    assert.equal(reply.state, expected)
+    assert.equal(link.take(), 'request t')
   }
   for (const reply of [await request('t', { timeout: 30 }), await request('t', { timeout: 60 })]) {
-    assert.deepEqual([await timeUntil(() => reply.state !== 'pending'), link.take('cancel')], [30, 'cancel'])
+    assert.equal(await timeUntil(() => reply.state !== 'pending'), 30)
+    assert.equal(link.take('cancel'), 'cancel')
   }
   watch(a.request(undefined, 't'))
   assert.deepEqual(
     ['full', 'timeout', 'not-alive'].map((reason) => a.stats[`links.requests.failed{reason=${reason}}`]),
     [2, 2, 1],
   )
-  assert.deepEqual([a.stats['links.requests.pending'], a.timers.size], [0, 1])
+  assert.equal(a.stats['links.requests.pending'], 0)
+  assert.equal(a.timers.size, 1)
 })
 
 test('fails the requests that have waited for half of their time, after a similar one has timed out in the queue', async () => {
@@ -317,7 +323,8 @@ test('spends no grant on a request that has timed out in the queue', async () =>
   await publish('t')
   await run(1)
   await link.send('throttle t #64')
-  assert.deepEqual([link.take(), a.links.describe()[0].pending], ['message t', 0])
+  assert.equal(link.take(), 'message t')
+  assert.equal(a.links.describe()[0].pending, 0)
 })
 
 test('does not count the queue of a throttled topic against the publishers of others', async () => {
@@ -371,7 +378,8 @@ test('queues for other topics while one is at its limit', async () => {
   const { link, publish, request } = await linked({ memoryLimitBytes: 40_000 })
   await link.send('throttle t', 'throttle u')
   await publish('t', Buffer.alloc(10_000 - 651))
-  assert.deepEqual([(await request('t')).state, (await request('u')).state], ['full', 'pending'])
+  assert.equal((await request('t')).state, 'full')
+  assert.equal((await request('u')).state, 'pending')
 })
 
 test('queues 2 MiB for a peer that keeps up while others fill the queues, and only shared frames for a stalled one', async () => {

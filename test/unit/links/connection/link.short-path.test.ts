@@ -77,7 +77,8 @@ test('keeps joined writes intact while they wait in a socket', async () => {
     if (i % 2 === 1) await world.run(1)
   }
   await world.run(200)
-  assert.deepEqual([a.log.join(), b.log.join()], ['b0,b1,b2,b3,b4,b5', 'a0,a1,a2,a3,a4,a5'])
+  assert.equal(a.log.join(), 'b0,b1,b2,b3,b4,b5')
+  assert.equal(b.log.join(), 'a0,a1,a2,a3,a4,a5')
 })
 
 test('passes text on in the form that handlers read, with the same content', async () => {

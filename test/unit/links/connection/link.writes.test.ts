@@ -87,7 +87,8 @@ test('writes up to four calls of a direct link before the turn ends', async () =
     link.outbox.push(sized(100))
     link.flushCall(inFlight)
     await Promise.resolve()
-    assert.deepEqual([types.length, written().length], [frames, 1])
+    assert.equal(types.length, frames)
+    assert.equal(written().length, 1)
   }
 })
 
@@ -115,17 +116,19 @@ test('counts control frames as memory until they are written or the link ends', 
   const { link, memory, written } = bare()
   link.send(FRAME.cancel)
   assert.deepEqual(memory.queued.bytes, OVERHEAD_BYTES.frame + HEADER_BYTES)
-  assert.deepEqual([written(), memory.queued.bytes, link.isDelivered], [[FRAME.cancel], 0, true])
+  assert.deepEqual(written(), [FRAME.cancel])
+  assert.equal(memory.queued.bytes, 0)
+  assert.equal(link.isDelivered, true)
   const { progress } = link
   link.send(FRAME.cancel)
   link.outbox.push(sized(100))
   link.close('done')
   link.send(FRAME.cancel)
   link.consume(encodeFrame(FRAME.sync))
-  assert.deepEqual(
-    [written(), memory.queued.bytes, link.receivedBytes, link.progress],
-    [[], link.outbox.bytes, 0, progress],
-  )
+  assert.deepEqual(written(), [])
+  assert.equal(memory.queued.bytes, link.outbox.bytes)
+  assert.equal(link.receivedBytes, 0)
+  assert.equal(link.progress, progress)
 })
 
 test('asks for no credit that has come, and lets go of a large frame that was written', () => {
@@ -187,9 +190,12 @@ function paced() {
 
 test('takes 2 ms without a wide broadcast for a pause, apart from the time of writes', () => {
   const { send, turn, tasks, clock } = paced()
-  assert.deepEqual([send(7), tasks.length, send()], ['soon', 0, 'soon'])
+  assert.equal(send(7), 'soon')
+  assert.equal(tasks.length, 0)
+  assert.equal(send(), 'soon')
   turn(5)
-  assert.deepEqual([send(), tasks.length], ['', 0])
+  assert.equal(send(), '')
+  assert.equal(tasks.length, 0)
   clock.now += 1
   assert.deepEqual(send(), '')
   turn(1)
@@ -204,7 +210,9 @@ test('writes held broadcasts at an exit, and holds none after a stop', () => {
   for (const exit of exits) exit()
   assert.deepEqual(send(), 'flush')
   pacer.stop()
-  assert.deepEqual([log.splice(0), exits.size, send()], [['flush'], 0, 'soon'])
+  assert.deepEqual(log.splice(0), ['flush'])
+  assert.equal(exits.size, 0)
+  assert.equal(send(), 'soon')
 })
 
 test('joins up to 64 KiB of small pieces in one buffer, unless a socket holds it', () => {

@@ -167,7 +167,8 @@ test('drops a response that it has begun only with its link', () => {
 test('is congested from 4 MiB of a topic, or 32 MiB of a link', () => {
   const { responses } = responding()
   responses.add(sized(4 * MiB - LANE), true)
-  assert.deepEqual([responses.isCongested('t'), responses.isCongested('u')], [true, false])
+  assert.equal(responses.isCongested('t'), true)
+  assert.equal(responses.isCongested('u'), false)
   responses.add(sized(28 * MiB), true)
   assert.deepEqual(responses.isCongested('u'), true)
 })
@@ -178,7 +179,8 @@ test('keeps more than 64 MiB only for a caller that reads', () => {
   assert.deepEqual(dropped.length, 1)
   stall(responses)
   responses.add(sized(100), true)
-  assert.deepEqual([dropped.length, responses.bytes], [3, 64 * MiB + LANE])
+  assert.equal(dropped.length, 3)
+  assert.equal(responses.bytes, 64 * MiB + LANE)
 })
 
 test('gives up half of the responses after 100 ms and two round trips', () => {
@@ -206,7 +208,8 @@ test('tells a sender each change of a throttle once, when the window has room', 
   throttles.repeat('t')
   throttles.onQueued('t', 500)
   throttles.onDequeued('t', 70)
-  assert.deepEqual([throttles.isEmpty, told()], [true, []])
+  assert.equal(throttles.isEmpty, true)
+  assert.deepEqual(told(), [])
   throttles.onQueued('t', 500)
   throttles.onSaturated('t')
   throttles.onDequeued('t', 70)
@@ -224,7 +227,8 @@ test('tells a sender each change of a throttle once, when the window has room', 
 
 test('owes nothing at first, and a link after one that was only accepted', () => {
   const ledger = new Ledger(surroundings().context)
-  assert.deepEqual([ledger.needsLink, ledger.takeStatement(1)], [false, undefined])
+  assert.equal(ledger.needsLink, false)
+  assert.equal(ledger.takeStatement(1), undefined)
   ledger.onLinkAccepted()
   assert.deepEqual(ledger.needsLink, true)
 })
@@ -258,5 +262,6 @@ for (const [when, prepare] of Object.entries<(ledger: Ledger) => void>({
     clock.now += 1
     ledger.skipped.add('t')
     ledger.onOverdue(undefined)
-    assert.deepEqual([ledger.takeStatement(1), ledger.lastLossAt < clock.now], [FRAME.gap, true])
+    assert.equal(ledger.takeStatement(1), FRAME.gap)
+    assert.ok(ledger.lastLossAt < clock.now)
   })

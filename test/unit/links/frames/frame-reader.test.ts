@@ -17,11 +17,14 @@ test('counts headers in the window and in the memory, up to 8 KiB of them', asyn
     return a.stats['links.queued.bytes'] - before
   }
   const [first, plain] = [queued({}), queued({ headers: { k: undefined } })]
-  assert.deepEqual([first - plain, queued(headers(8_192)) - plain], [320, 320 + 10 + 8_192])
+  assert.equal(first - plain, 320)
+  assert.equal(queued(headers(8_192)) - plain, 320 + 10 + 8_192)
   assert.throws(() => queued(headers(8_193)), { name: 'MessageTooLarge' })
   await run()
   await link.confirm()
-  assert.deepEqual([link.count('headers'), link.isClosed, a.links.ending.mayLackSince(0)], [1, false, false])
+  assert.equal(link.count('headers'), 1)
+  assert.equal(link.isClosed, false)
+  assert.equal(a.links.ending.mayLackSince(0), false)
 })
 
 test('applies received headers to one frame, and reads nothing after headers that are too large', async () => {
@@ -43,7 +46,8 @@ test('applies received headers to one frame, and reads nothing after headers tha
     ],
   )
   await link.send(`headers =${' '.repeat(8_193)}`, 'message t')
-  assert.deepEqual([link.isClosed, calls.length], [true, 3])
+  assert.equal(link.isClosed, true)
+  assert.equal(calls.length, 3)
 })
 
 test('handles no frame and counts no byte after a violation', async () => {
@@ -51,7 +55,8 @@ test('handles no frame and counts no byte after a violation', async () => {
   const inbound = await dial()
   await inbound.send('moved', 'moved')
   await link.send('moved', 'topics #5')
-  assert.deepEqual([a.stats['links.violations'], a.stats['links.queued.bytes']], [2, 0])
+  assert.equal(a.stats['links.violations'], 2)
+  assert.equal(a.stats['links.queued.bytes'], 0)
 })
 
 test('gives each message a payload of its own that can be replaced, up to a whole part', async () => {
@@ -65,7 +70,8 @@ test('gives each message a payload of its own that can be replaced, up to a whol
   )
   assert.notEqual(calls[0].payload.buffer, calls[1].payload.buffer)
   Object.assign(calls[2], { payload: Buffer.from('new') })
-  assert.deepEqual([calls[2].text(), calls[3].payload.length], ['new', 65_536])
+  assert.equal(calls[2].text(), 'new')
+  assert.equal(calls[3].payload.length, 65_536)
 })
 
 test('makes no bytes of up to 4 KiB of text that is only read as text', async (t) => {
@@ -84,7 +90,9 @@ test('makes no bytes of up to 4 KiB of text that is only read as text', async (t
     decode.mock.resetCalls()
     await link.send(`response #last =${text}`)
     await inbound.send(`message t =${text}`, `request t #1 =${text}`)
-    assert.deepEqual([reply.state, a.log.splice(0), decode.mock.callCount()], [text, [text, text], decodes])
+    assert.equal(reply.state, text)
+    assert.deepEqual(a.log.splice(0), [text, text])
+    assert.equal(decode.mock.callCount(), decodes)
   }
 })
 
@@ -200,10 +208,9 @@ test('names the responder, and measures the time of a request', async () => {
   const reply = a.request('b', 't')
   await run(30)
   await link.send('response #last =[1]')
-  assert.deepEqual(
-    [(await reply).from, (await reply).json(), a.stats['links.request.ms.max']],
-    ['b', [1], 30],
-  )
+  assert.equal((await reply).from, 'b')
+  assert.deepEqual((await reply).json(), [1])
+  assert.equal(a.stats['links.request.ms.max'], 30)
   await assert.rejects(a.request('b', 't', '', { timeout: '5' as never }), InvalidArgument)
 })
 

@@ -42,7 +42,8 @@ test('gives text and empty buffers of their own only to the application', () => 
   const { read } = reading()
   for (const type of [FRAME.request, FRAME.response, FRAME.message]) {
     const { text, textBytes } = read(type, 'aé')
-    assert.deepEqual([text, textBytes], ['aé', 3])
+    assert.equal(text, 'aé')
+    assert.equal(textBytes, 3)
     assert.notEqual(read(type, '').payload, read(type, '').payload)
   }
   assert.deepEqual([...read(FRAME.failure, 'a').payload], [97])
@@ -75,13 +76,14 @@ test('gives each large payload its own 30 s', () => {
 test('offers the text of a payload until its bytes are read, and counts that once', () => {
   const frame = reading().read(FRAME.message, 'a')
   const message = new ReceivedMessage(new Call(frame, fake<Caller>({ origin: new Origin('b', 7) }), 0), 'a')
-  assert.deepEqual([LinkPayload.textOf(message), message.text(), frame.reads?.asBytes], ['a', 'a', 0])
+  assert.equal(LinkPayload.textOf(message), 'a')
+  assert.equal(message.text(), 'a')
+  assert.equal(frame.reads?.asBytes, 0)
   assert.deepEqual([...{ ...message }.payload], [97])
   assert.equal(message.payload, message.payload)
-  assert.deepEqual(
-    [LinkPayload.textOf(message), LinkPayload.textOf(fake<Message>({})), frame.reads?.asBytes],
-    [undefined, undefined, 1],
-  )
+  assert.equal(LinkPayload.textOf(message), undefined)
+  assert.equal(LinkPayload.textOf(fake<Message>({})), undefined)
+  assert.equal(frame.reads?.asBytes, 1)
 })
 
 test('encodes a topic of 255 bytes, and leaves out a longer one', () => {

@@ -35,7 +35,8 @@ test('a check covers the topics that were skipped before it, across the wrap', (
     skipped.add(`after ${round}`)
     skipped.onSynced(check)
     const remains = (topic: string) => skipped.includesAny(new Set([`${topic} ${round}`]))
-    assert.deepEqual([remains('before'), remains('after')], [false, true])
+    assert.equal(remains('before'), false)
+    assert.equal(remains('after'), true)
     return check
   })
   assert.deepEqual(checks, [2 ** 32 - 3, 2 ** 32 - 2, 2 ** 32 - 1, 1, 2])

@@ -34,10 +34,10 @@ for (const [name, options] of Object.entries({ 'without keys': {}, 'with keys': 
       for (let i = 0; i < 20; i++) await world.outcome(a.request('b', 'work'))
       const slow = a.request('b', 'work', new Uint8Array(120), { timeout: 200_000 })
       assert.deepEqual(await tally(world, [slow]), { done: 1 })
-      assert.deepEqual(
-        [a.links.describe()[0].path, world.openConnections.length, world.connections.length],
-        path === 'direct' ? [path, 2, 2] : [path, 1, 1],
-      )
+      const connections = path === 'direct' ? 2 : 1
+      assert.equal(a.links.describe()[0].path, path)
+      assert.equal(world.openConnections.length, connections)
+      assert.equal(world.connections.length, connections)
     })
   }
 }
@@ -70,14 +70,16 @@ test('closes the link of a sender that has left and vanished, although its name 
   a.kill()
   world.add('a')
   await world.run(10_000)
-  assert.deepEqual([inbound(b), b.log], [0, ['first', 'lost']])
+  assert.equal(inbound(b), 0)
+  assert.deepEqual(b.log, ['first', 'lost'])
 })
 
 test('keeps the link of a sender that has left and still runs', async () => {
   const { world, a, result } = await pair()
   world.list('a', 'left')
   await world.run(60_000)
-  assert.deepEqual([await result(a.request('b', 'echo', 'ok')), world.connections.length], ['ok', 1])
+  assert.equal(await result(a.request('b', 'echo', 'ok')), 'ok')
+  assert.equal(world.connections.length, 1)
 })
 
 test('closes a link that its sender has replaced', async () => {
@@ -86,7 +88,8 @@ test('closes a link that its sender has replaced', async () => {
   assert.equal(await result(a.request('b', 'echo', '', { timeout: 60_000 })), 'broken, may have run')
   assert.equal(await result(a.request('b', 'echo', 'ok')), 'ok')
   await world.run(6_000)
-  assert.deepEqual([inbound(b), b.log], [1, []])
+  assert.equal(inbound(b), 1)
+  assert.deepEqual(b.log, [])
 })
 
 test('closes a link whose end has never arrived, but keeps that of a sender that is blocked for minutes', async () => {
@@ -102,7 +105,8 @@ test('closes a link whose end has never arrived, but keeps that of a sender that
   assert.equal(resultOf(await world.outcome(blocked.request('b', 'echo', 'ok'))), 'ok')
   await world.run(60_000)
   assert.deepEqual(
-    [b.links.describe().map(({ member }) => member), world.connections.length],
-    [['blocked'], 2],
+    b.links.describe().map(({ member }) => member),
+    ['blocked'],
   )
+  assert.equal(world.connections.length, 2)
 })

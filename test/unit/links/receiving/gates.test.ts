@@ -20,7 +20,9 @@ test('bounds the running handlers of all senders, for requests, messages and cal
       return sender.request('b', 'work')
     }),
   )
-  assert.deepEqual([await tally(world, requests), most, handled], [{ '': 200 }, 3, 400])
+  assert.deepEqual(await tally(world, requests), { '': 200 })
+  assert.equal(most, 3)
+  assert.equal(handled, 400)
   assert.equal(b.stats['links.held.bytes'], 0)
 })
 
@@ -119,7 +121,9 @@ test('paces a publisher without loss, until the handler is stuck', async () => {
   })()
   await world.run(60_000)
   assert.ok(published < 30, `${published}`)
-  assert.deepEqual([handled, b.stuck, a.stats['links.messages.dropped']], [21, [], undefined])
+  assert.equal(handled, 21)
+  assert.deepEqual(b.stuck, [])
+  assert.equal(a.stats['links.messages.dropped'], undefined)
   await world.outcome(publishing, 20_000)
   assert.deepEqual(b.stuck, [['work', 'caller 0', 1]])
 })

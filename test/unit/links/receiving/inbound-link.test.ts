@@ -15,7 +15,9 @@ for (const [name, frames, ms] of [
     await (await dial('b', 7, [...frames])).close()
     member('c')
     assert.deepEqual(await timeUntil(() => a.log.length > 0), ms)
-    assert.deepEqual([a.links.isActive, a.timers.size, a.stats['links.messages.gaps']], [false, 0, 1])
+    assert.equal(a.links.isActive, false)
+    assert.equal(a.timers.size, 0)
+    assert.equal(a.stats['links.messages.gaps'], 1)
   })
 
 for (const [name, frames] of [
@@ -104,7 +106,8 @@ test('closes a link at a failure, but keeps one that a failed member dials', asy
   b.list('failed')
   const next = await dial()
   b.list('failed')
-  assert.deepEqual([link.isClosed, next.isClosed], [true, false])
+  assert.equal(link.isClosed, true)
+  assert.equal(next.isClosed, false)
 })
 
 test('ignores the goodbye of a replaced link, and closes it at its next message', async () => {
@@ -115,7 +118,8 @@ test('ignores the goodbye of a replaced link, and closes it at its next message'
   assert.equal(link.isClosed, false)
   await link.send('message t =old')
   await run(4_000)
-  assert.deepEqual([link.isClosed, a.log], [true, ['new']])
+  assert.equal(link.isClosed, true)
+  assert.deepEqual(a.log, ['new'])
   await next.close()
   await run(3_000)
   assert.deepEqual(a.log, ['new', 'lost'])
@@ -126,7 +130,8 @@ test('challenges a link after 30 s of silence, and closes it 5 minutes later', a
   link.isPaused = true
   a.record('t')
   assert.equal(await timeUntil(() => link.count('sync') === 2), 30_500)
-  assert.deepEqual([await timeUntil(() => link.isClosed, 400_000), link.count('sync')], [300_000, 2])
+  assert.equal(await timeUntil(() => link.isClosed, 400_000), 300_000)
+  assert.equal(link.count('sync'), 2)
   await run(4_000)
   assert.deepEqual(a.log, [])
 })
@@ -156,10 +161,8 @@ test('closes and reports the silent link of a sender that has left', async () =>
   link.isPaused = true
   b.list('left')
   await link.send('sync')
-  assert.deepEqual(
-    [await timeUntil(() => link.isClosed), await timeUntil(() => a.log.length > 0)],
-    [6_500, 2_500],
-  )
+  assert.equal(await timeUntil(() => link.isClosed), 6_500)
+  assert.equal(await timeUntil(() => a.log.length > 0), 2_500)
 })
 
 test('trusts a link again when its sender is alive and writes', async () => {
@@ -177,10 +180,9 @@ test('closes a link without a first frame after 30 s, also if its sender has lef
   const { world, link, timeUntil, dial, states } = await accepted()
   const silent = await dial('c', 8, [])
   world.list('c', 'left')
-  assert.deepEqual(
-    [states(), await timeUntil(() => silent.isClosed), link.isClosed],
-    ['open,connecting', 30_500, false],
-  )
+  assert.equal(states(), 'open,connecting')
+  assert.equal(await timeUntil(() => silent.isClosed), 30_500)
+  assert.equal(link.isClosed, false)
 })
 
 test('asks once for a new link, also before the first frame', async () => {
@@ -188,7 +190,8 @@ test('asks once for a new link, also before the first frame', async () => {
   const link = await dial('b', 7, [])
   for (let i = 0; i < 2; i++) a.receive({ type: 'link-retire', stream: 0 })
   await link.send(hello())
-  assert.deepEqual([link.take(), states()], ['retire', 'closing'])
+  assert.equal(link.take(), 'retire')
+  assert.equal(states(), 'closing')
 })
 
 for (const [isPaused, ms] of [
@@ -206,7 +209,9 @@ for (const [isPaused, ms] of [
     assert.equal(await timeOf(a.record('u').ready), 0)
     await run(2_000)
     await finish('late')
-    assert.deepEqual([link.take(), calls.length, a.log], ['failure full #2, response #1 =late', 1, ['lost']])
+    assert.equal(link.take(), 'failure full #2, response #1 =late')
+    assert.equal(calls.length, 1)
+    assert.deepEqual(a.log, ['lost'])
     assert.deepEqual(await timeUntil(() => link.isClosed), ms)
   })
 
@@ -215,7 +220,9 @@ test('does not write to the streams of threads that have ended', async () => {
   const { calls } = hold('t')
   await link.send('request t #1')
   a.links.receiver.closeRelayed()
-  assert.deepEqual([link.isClosed, states(), calls[0].signal.aborted], [false, '', true])
+  assert.equal(link.isClosed, false)
+  assert.equal(states(), '')
+  assert.equal(calls[0].signal.aborted, true)
 })
 
 test('confirms what it has read at a tick, after a quarter of the window, and at its shutdown', async () => {
@@ -263,7 +270,8 @@ test('counts the bytes and the links of both directions', async () => {
     ].map((name) => stats[`links.${name}`]),
     [1, 2, 1, 2, 1, 1],
   )
-  assert.deepEqual([infos[3].sentBytes, infos[2].receivedBytes], [36, 36])
+  assert.equal(infos[3].sentBytes, 36)
+  assert.equal(infos[2].receivedBytes, 36)
   assert.deepEqual(
     stats['links.sent.bytes'],
     infos.reduce((sum, { sentBytes }) => sum + sentBytes, 0),
@@ -278,9 +286,11 @@ test('sends its topics unasked to a sender of 0.4, whose process is unknown', as
   const { dial, hold } = new Script()
   const { calls } = hold('t')
   const [old, current] = [await dial('b', 7, ['message t']), await dial('c', 8, [hello(), 'message t'])]
+  assert.equal(old.take(), 'subscribe t')
+  assert.equal(current.take(), '')
   assert.deepEqual(
-    [old.take(), current.take(), calls.map(({ process }) => process)],
-    ['subscribe t', '', [0, 8]],
+    calls.map(({ process }) => process),
+    [0, 8],
   )
 })
 
@@ -294,7 +304,8 @@ for (const [thrown, json] of [
     const { a, link } = await accepted()
     a.subscribe('t', () => Promise.reject(thrown))
     await link.send('request t #1', 'message t')
-    assert.deepEqual([link.take(), a.failures.length], [`failure threw #1 =${json}`, 2])
+    assert.equal(link.take(), `failure threw #1 =${json}`)
+    assert.equal(a.failures.length, 2)
   })
 
 test('does not forget a missing goodbye because a later link fails to open', async () => {

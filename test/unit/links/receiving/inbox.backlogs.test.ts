@@ -39,7 +39,8 @@ test('throttles a backlog, grants what leaves it, and resumes at its end', async
   await link.send('complete')
   await link.close()
   await run(500)
-  assert.deepEqual([a.stats['links.held.bytes'], a.links.isActive], [0, false])
+  assert.equal(a.stats['links.held.bytes'], 0)
+  assert.equal(a.links.isActive, false)
 })
 
 test('stops repeating its grant, and warns, after 30 s without progress', async () => {
@@ -47,10 +48,9 @@ test('stops repeating its grant, and warns, after 30 s without progress', async 
   const { finish } = hold('t', { concurrency: 1 })
   await link.send('message t', 'message t', 'request t #1')
   await (await dial('c')).send('message t')
-  assert.deepEqual(
-    [await timeUntil(() => a.stuck.length === 1), link.count('throttle'), link.count('failure')],
-    [30_500, 60, 0],
-  )
+  assert.equal(await timeUntil(() => a.stuck.length === 1), 30_500)
+  assert.equal(link.count('throttle'), 60)
+  assert.equal(link.count('failure'), 0)
   await finish()
   await run(30_500)
   assert.deepEqual(a.stuck, [
@@ -87,20 +87,16 @@ test('refuses each waiting request shortly before its deadline', async () => {
     ...[5_000, 40, 0, 1_000].flatMap((ms) => [deadline(ms, 0), `request t #${ms}`]),
     'message t',
   )
-  assert.deepEqual([link.take(), a.timers.size], [`throttle t #${4 * MiB}`, 2])
+  assert.equal(link.take(), `throttle t #${4 * MiB}`)
+  assert.equal(a.timers.size, 2)
   for (const [index, at] of [130, 1_075, 5_000].entries()) {
     await timeUntil(() => link.count('failure') > index)
     assert.deepEqual(world.now, at)
   }
-  assert.deepEqual(
-    [
-      link.numbersOf('failure'),
-      a.stats['links.requests.refused{reason=deadline}'],
-      a.timers.size,
-      a.links.describe()[0].pending,
-    ],
-    [[40, 1_000, 5_000], 3, 1, 1],
-  )
+  assert.deepEqual(link.numbersOf('failure'), [40, 1_000, 5_000])
+  assert.equal(a.stats['links.requests.refused{reason=deadline}'], 3)
+  assert.equal(a.timers.size, 1)
+  assert.equal(a.links.describe()[0].pending, 1)
   await link.send(deadline(9_000, 4_900), 'request t #1')
   await a.links.close(new Error())
   assert.equal(a.timers.size, 0)
@@ -119,10 +115,8 @@ test('subtracts the time that a request has spent in the sockets', async () => {
     deadline(601, 0),
     'request t #3',
   )
-  assert.deepEqual(
-    [link.take(), a.stats['links.messages.received']],
-    ['failure full #1, failure no-subscriber #2, response #3', 1],
-  )
+  assert.equal(link.take(), 'failure full #1, failure no-subscriber #2, response #3')
+  assert.equal(a.stats['links.messages.received'], 1)
   await link.send(deadline(1, 0), 'deadline #1 =x', 'request t #4')
   await run(400)
   await link.send(deadline(500, 0), 'request t #5')
@@ -207,10 +201,9 @@ test('drops a cancelled request from its backlog at once, and answers no cancell
   await link.send('cancel #2', 'cancel #1', 'cancel #9')
   assert.equal(link.take(), 'throttle t, resume t')
   await finish()
-  assert.deepEqual(
-    [link.take(), calls.length, a.stats['links.requests.refused{reason=deadline}'] ?? 0],
-    ['', 1, 0],
-  )
+  assert.equal(link.take(), '')
+  assert.equal(calls.length, 1)
+  assert.equal(a.stats['links.requests.refused{reason=deadline}'] ?? 0, 0)
 })
 
 test('fails the requests of a saturated topic after 1.5 s, and keeps its messages', async () => {
@@ -222,10 +215,9 @@ test('fails the requests of a saturated topic after 1.5 s, and keeps its message
   await run(1)
   assert.equal(link.take(), 'failure full #1, saturated t, throttle t #64')
   await finish()
-  assert.deepEqual(
-    [link.take(), calls.length, a.stats['links.requests.refused{reason=stalled}']],
-    ['resume t', 2, 1],
-  )
+  assert.equal(link.take(), 'resume t')
+  assert.equal(calls.length, 2)
+  assert.equal(a.stats['links.requests.refused{reason=stalled}'], 1)
 })
 
 test('runs one handler of each topic while a sender is at its limit, and continues at the next tick', async () => {
@@ -236,7 +228,8 @@ test('runs one handler of each topic while a sender is at its limit, and continu
   await run(1_000)
   await large.finish()
   await run(500)
-  assert.deepEqual([small.calls.length, link.count('failure')], [3, 0])
+  assert.equal(small.calls.length, 3)
+  assert.equal(link.count('failure'), 0)
 })
 
 test('does the same for the senders that hold much while half of the memory is used', async () => {
@@ -264,7 +257,8 @@ test('reports gaps in their place in a backlog, and adjacent ones once', async (
   assert.deepEqual(a.log.splice(0), ['1', 'lost', 'lost'])
   await finish()
   await finish()
-  assert.deepEqual([a.log, a.stats['links.refused']], [['2', 'lost', '3', 'lost'], 1])
+  assert.deepEqual(a.log, ['2', 'lost', '3', 'lost'])
+  assert.equal(a.stats['links.refused'], 1)
 })
 
 test('reports a message without memory before the next one, whose subscription the listener can change', async () => {
@@ -275,12 +269,14 @@ test('reports a message without memory before the next one, whose subscription t
     ...inParts('gap t', 70_000),
     ...inParts('request u #1', 70_000),
   )
-  assert.deepEqual([a.log, link.take()], [[], 'failure no-subscriber #1'])
+  assert.deepEqual(a.log, [])
+  assert.equal(link.take(), 'failure no-subscriber #1')
   await link.send(sized('message t', 65_000))
   assert.deepEqual(a.log, ['lost'])
   a.onLost = first.close
   await link.send(sized('message t', 65_000), 'message t =next')
-  assert.deepEqual([a.log, link.take()], [['lost'], ''])
+  assert.deepEqual(a.log, ['lost'])
+  assert.equal(link.take(), '')
 })
 
 test('starts no handler after 10 ms of a turn, and then shares the time among topics', async () => {
@@ -315,10 +311,12 @@ test('admits senders in turns at a concurrency, and reports each unfinished call
   await other.send(...requests(2))
   for (let i = 0; i < 3; i++) await finish()
   for (let i = 0; i < 2; i++) a.links.receiver.inbox.cut()
-  assert.deepEqual([calls.map(({ source }) => source).join(''), a.failures.length], ['bbcb', 3])
+  assert.equal(calls.map(({ source }) => source).join(''), 'bbcb')
+  assert.equal(a.failures.length, 3)
   a.links.stopCalls(new Error())
   await finish()
-  assert.deepEqual([calls.length, a.links.receiver.inbox.isIdle], [4, true])
+  assert.equal(calls.length, 4)
+  assert.equal(a.links.receiver.inbox.isIdle, true)
 })
 
 const QUEUEING = { concurrency: 1, [OWN_QUEUE]: true }
@@ -333,7 +331,8 @@ test('keeps the calls for a handler with its own queue, unless another subscript
   await link.send('request t #1')
   assert.equal(calls.length, 2)
   await link.send('message t =x', 'request t #2')
-  assert.deepEqual([calls.length, a.log], [4, ['x']])
+  assert.equal(calls.length, 4)
+  assert.deepEqual(a.log, ['x'])
   hold('t', { concurrency: 1 })
   await link.send('message t =y', 'message t =z')
   assert.deepEqual(a.log, ['x', 'y'])
@@ -366,11 +365,13 @@ test('frees the call of a closed subscription when it is collected, and still re
   assert.equal(a.links.describe()[0].pending, 3)
   close()
   await link.send('cancel #3')
-  assert.deepEqual([a.links.describe()[0].pending, a.stats['links.held.bytes']], [1, 3 * 641])
+  assert.equal(a.links.describe()[0].pending, 1)
+  assert.equal(a.stats['links.held.bytes'], 3 * 641)
   await finish()
   for (const collect of collectors) collect()
   a.links.receiver.inbox.cut()
-  assert.deepEqual([a.stats['links.held.bytes'], a.failures.length], [0, 1])
+  assert.equal(a.stats['links.held.bytes'], 0)
+  assert.equal(a.failures.length, 1)
   await assert.rejects(world.outcome(a.links.ending.handled(), 20), /not settled/)
 })
 
@@ -387,7 +388,8 @@ test('reports an AbortError unless its request was aborted, and any other error 
     'cancel #3',
   )
   await run(1)
-  assert.deepEqual([link.numbersOf('failure'), a.failures.length], [[1], 2])
+  assert.deepEqual(link.numbersOf('failure'), [1])
+  assert.equal(a.failures.length, 2)
 })
 
 test('limits running handlers by the mean of their responses, which fades while none finishes', async () => {
@@ -484,7 +486,8 @@ test('closes a link whose control frames pile up', async () => {
   await link.send(...requests(1_000))
   assert.equal(link.isClosed, false)
   await link.send(...requests(200))
-  assert.deepEqual([link.isClosed, a.stats['links.queued.bytes']], [true, 0])
+  assert.equal(link.isClosed, true)
+  assert.equal(a.stats['links.queued.bytes'], 0)
 })
 
 test('derives each limit from a small budget, and reports the fullest part', () => {
@@ -495,27 +498,23 @@ test('derives each limit from a small budget, and reports the fullest part', () 
     accounts.map(({ maxBytes }) => maxBytes),
     [640, 960, 1_024, 640, 320],
   )
-  assert.deepEqual(
-    [memory.maxIteratorBytes, memory.requestBacklogBytes, memory.maxHeldBytes],
-    [160, 10, { sender: 1_024, reserve: 80 }],
-  )
-  assert.deepEqual(
-    [memory.maxQueuedBytes, memory.maxRunningBytes, memory.congestionBytes],
-    [
-      { topic: 320, peer: 480 },
-      { topic: 160, sender: 320 },
-      { topic: 80, link: 320 },
-    ],
-  )
+  assert.equal(memory.maxIteratorBytes, 160)
+  assert.equal(memory.requestBacklogBytes, 10)
+  assert.deepEqual(memory.maxHeldBytes, { sender: 1_024, reserve: 80 })
+  assert.deepEqual(memory.maxQueuedBytes, { topic: 320, peer: 480 })
+  assert.deepEqual(memory.maxRunningBytes, { topic: 160, sender: 320 })
+  assert.deepEqual(memory.congestionBytes, { topic: 80, link: 320 })
   for (const account of accounts) account.bytes = 80
   assert.deepEqual(
     ['memory.used.bytes', 'queued.bytes', 'memory.utilization'].map((name) => a.stats[`links.${name}`]),
     [400, 160, 0.3125],
   )
   memory.unread.bytes = 320
-  assert.deepEqual([memory.unread.isFull, memory.held.isFull], [true, false])
+  assert.equal(memory.unread.isFull, true)
+  assert.equal(memory.held.isFull, false)
   memory.unread.bytes = 960
-  assert.deepEqual([memory.held.isFull, memory.utilization], [true, 1])
+  assert.equal(memory.held.isFull, true)
+  assert.equal(memory.utilization, 1)
 })
 
 test('keeps a reserve for senders that hold little', () => {
@@ -546,7 +545,8 @@ test('grants what it refuses, and reports the refusal behind the backlog of its 
   await link.send('message t', 'message t', 'gap u')
   link.take()
   await link.send(sized('message t', 65_000))
-  assert.deepEqual([link.take(), a.log], ['throttle t #65064', ['lost']])
+  assert.equal(link.take(), 'throttle t #65064')
+  assert.deepEqual(a.log, ['lost'])
   await finish()
   await link.send('message t', 'gap u')
   await finish()
@@ -561,7 +561,8 @@ test('counts waiting calls toward the memory, and measures their wait', async ()
   assert.equal(a.stats['links.held.bytes'], 3 * 641)
   await run(30)
   await finish()
-  assert.deepEqual([a.stats['links.held.bytes'], a.stats['links.handler.wait.ms.max']], [2 * 641, 30])
+  assert.equal(a.stats['links.held.bytes'], 2 * 641)
+  assert.equal(a.stats['links.handler.wait.ms.max'], 30)
 })
 
 test('gives the reserve only to a sender whose running and waiting calls are small', async () => {
@@ -601,7 +602,8 @@ test('passes a message on at once beside a handler with its own queue, also behi
   await finish()
   await link.send('message t =1')
   await link.send('message t =2')
-  assert.deepEqual([a.log, link.count('throttle')], [['1', '2'], 2])
+  assert.deepEqual(a.log, ['1', '2'])
+  assert.equal(link.count('throttle'), 2)
 })
 
 test('starts each backlog without the estimates of the last one', async () => {
@@ -622,14 +624,16 @@ test('refuses a request that has expired behind a synchronous call, and then one
     'message t',
     ...[224, 324, 325].flatMap((ms) => [deadline(ms, 0), `request t #${ms}`]),
   )
-  assert.deepEqual([link.numbersOf('failure'), link.numbersOf('response')], [[224, 324], [325]])
+  assert.deepEqual(link.numbersOf('failure'), [224, 324])
+  assert.deepEqual(link.numbersOf('response'), [325])
 })
 
 test('refuses requests whose deadlines are within 5 ms together', async () => {
   const { link, timeUntil, hold } = await accepted()
   hold('t', { concurrency: 1 })
   await link.send('message t', deadline(125, 0), 'request t #1', deadline(120, 0), 'request t #2')
-  assert.deepEqual([await timeUntil(() => link.count('failure') > 0), link.count('failure')], [100, 2])
+  assert.equal(await timeUntil(() => link.count('failure') > 0), 100)
+  assert.equal(link.count('failure'), 2)
 })
 
 test('counts a message with two handlers as running until both have finished', async () => {
@@ -653,7 +657,8 @@ test('counts a message with two handlers as running until both have finished', a
   await link.send('complete')
   await link.close()
   await run(500)
-  assert.deepEqual([handled.state, a.links.isActive], ['resolved', false])
+  assert.equal(handled.state, 'resolved')
+  assert.equal(a.links.isActive, false)
 })
 
 test('takes a handler that closes its own subscription out of the limit of its topic', async () => {

@@ -75,10 +75,9 @@ test('counts waiting and running calls toward their sender and the process', asy
   send()
   send()
   for (const calls of [2, 1, 0]) {
-    assert.deepEqual(
-      [origin.heldBytes, memory.bytes, origin.runningBytes],
-      [calls, calls, Math.min(1, calls)].map((n) => n * CALL_BYTES),
-    )
+    assert.equal(origin.heldBytes, calls * CALL_BYTES)
+    assert.equal(memory.bytes, calls * CALL_BYTES)
+    assert.equal(origin.runningBytes, Math.min(1, calls) * CALL_BYTES)
     assert.deepEqual(inbox.isIdle, calls === 0)
     await finish()
   }
@@ -114,11 +113,14 @@ test('fails the requests of a saturated sender, and does not pile up their topic
   send()
   send()
   for (const i of numbers(100)) send(`t${i}`, REQUEST)
-  assert.deepEqual([origin.ready.length, inbox.isIdle], [101, false])
+  assert.equal(origin.ready.length, 101)
+  assert.equal(inbox.isIdle, false)
   tick(2)
   assert.deepEqual(log, [])
   tick(1)
-  assert.deepEqual([log.length, running.length, origin.lanes.size], [100, 0, 16])
+  assert.equal(log.length, 100)
+  assert.equal(running.length, 0)
+  assert.equal(origin.lanes.size, 16)
   assert.ok(origin.ready.length <= 32)
   origin.runningHandlers = SENDER_LIMIT - 1
   tick(1)
@@ -188,7 +190,8 @@ test('lets a request wait at the concurrency of its subscription while memory is
   send('t', REQUEST)
   tick(5)
   await finish()
-  assert.deepEqual([log, running.length], [[], 1])
+  assert.deepEqual(log, [])
+  assert.equal(running.length, 1)
 })
 
 test('holds back only the requests of a congested caller, and lets other senders pass', async () => {
@@ -207,7 +210,8 @@ test('holds back only the requests of a congested caller, and lets other senders
   caller.isCongested = () => false
   inbox.onResponsesSent(origin)
   turn()
-  assert.deepEqual([running[0].message.isRequest, origin.congested.size], [true, 0])
+  assert.equal(running[0].message.isRequest, true)
+  assert.equal(origin.congested.size, 0)
 })
 
 test('needs no memory or turn for a message that nobody wants', () => {
@@ -216,7 +220,8 @@ test('needs no memory or turn for a message that nobody wants', () => {
   send()
   memory.held.bytes = memory.maxBytes
   send()
-  assert.deepEqual([tasks.length, origin.hasGap], [0, false])
+  assert.equal(tasks.length, 0)
+  assert.equal(origin.hasGap, false)
 })
 
 test('copies a borrowed payload only if other code runs before its handler', async () => {
@@ -244,7 +249,8 @@ for (const hasFinished of [false, true])
     }
     if (hasFinished) await finish()
     for (const run of finalizers) run()
-    assert.deepEqual([memory.bytes, finalizers.length], [0, 1])
+    assert.equal(memory.bytes, 0)
+    assert.equal(finalizers.length, 1)
     send('u')
     inbox.cut()
     assert.deepEqual(log, hasFinished ? ['u cut'] : ['u cut', 't cut'])
@@ -267,7 +273,8 @@ test('lists the subscriptions of a subject oldest first, and none once they are 
     fake<Entry>({ ...selection, order }),
   )
   for (const entry of entries) topic.set(entry, true)
-  assert.deepEqual([topic.forMessage('ab'), topic.forMessage('x')], [entries, [entries[2]]])
+  assert.deepEqual(topic.forMessage('ab'), entries)
+  assert.deepEqual(topic.forMessage('x'), [entries[2]])
   const { forRequest } = topic
   topic.set(entries[0], false)
   assert.equal(topic.forRequest, forRequest)

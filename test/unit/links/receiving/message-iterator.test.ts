@@ -42,7 +42,8 @@ for (const [buffer, sent, count] of [
     assert.deepEqual(a.stats['links.memory.used.bytes'], count * 1_000)
     const reader = read(iterator)
     await setImmediate()
-    assert.deepEqual([reader, a.stats['links.memory.used.bytes']], [{ count, dropped: sent - count }, 0])
+    assert.deepEqual(reader, { count, dropped: sent - count })
+    assert.equal(a.stats['links.memory.used.bytes'], 0)
   })
 
 for (const [backlogBytes, unread, expected] of [
@@ -71,7 +72,8 @@ test('lets a busy reader pause after 10 ms, without ending it for its buffer', a
   link.write(Buffer.concat(numbers(12).map((text) => encodeFrame(FRAME.message, 0, 't', text))))
   const counts = new Set<number>()
   await timeUntil(() => counts.add(reader.count).has(12))
-  assert.deepEqual([[...counts], reader.dropped], [[0, 3, 6, 9, 12], 0])
+  assert.deepEqual([...counts], [0, 3, 6, 9, 12])
+  assert.equal(reader.dropped, 0)
 })
 
 test('ends a reader that stops after a pause', async () => {
@@ -119,7 +121,8 @@ test('ends a busy reader that exceeds its memory', async () => {
   world.microtasks = 40
   const reader = read(a.links.receiver.messages('t'), () => (a.busyMs += 10))
   await link.send(...messages('t', 18))
-  assert.deepEqual([reader.count + reader.dropped, reader.dropped > 0], [18, true])
+  assert.equal(reader.count + reader.dropped, 18)
+  assert.ok(reader.dropped > 0)
 })
 
 test('yields nothing after return(), or after it has lost its messages to the memory limit', async () => {
@@ -128,7 +131,8 @@ test('yields nothing after return(), or after it has lost its messages to the me
   await link.send(...messages('t', 1))
   await returned.return()
   await link.send(...messages('u', 21))
-  assert.deepEqual([(await returned.next()).done, a.stats['links.memory.used.bytes']], [true, 0])
+  assert.equal((await returned.next()).done, true)
+  assert.equal(a.stats['links.memory.used.bytes'], 0)
   await assert.rejects(flooded.next(), SubscriptionOverflow)
 })
 

@@ -80,7 +80,8 @@ test('answers the request of a closed subscription, waits for it, and then holds
   await world.outcome(Promise.race(waits))
   assert.ok(world.now > 3_000)
   await world.outcome(Promise.all(waits))
-  assert.deepEqual([await result(request), b.stats['links.held.bytes']], ['answered', 0])
+  assert.equal(await result(request), 'answered')
+  assert.equal(b.stats['links.held.bytes'], 0)
 })
 
 test('aborts the request of a closed subscription, and reports each running call as cut once', async () => {

@@ -34,7 +34,8 @@ function told(announcer: TopicAnnouncer | undefined, limit = MiB): number[] {
 test('plans nothing for a topic that no link watches', () => {
   const { add, tasks, table } = subscribing()
   add('t')
-  assert.deepEqual([tasks, table.newTopics.after(0, 0)], [[], []])
+  assert.deepEqual(tasks, [])
+  assert.deepEqual(table.newTopics.after(0, 0), [])
 })
 
 for (const isShared of [false, true])
@@ -42,15 +43,14 @@ for (const isShared of [false, true])
     const { table, add, watcher, hasFlushed, turn } = subscribing(isShared)
     table.addIterator('t', () => undefined, {})
     const link = watcher()
-    assert.deepEqual([hasFlushed(), told(link.announcer)], [true, [FRAME.subscribe, FRAME.topics]])
+    assert.equal(hasFlushed(), true)
+    assert.deepEqual(told(link.announcer), [FRAME.subscribe, FRAME.topics])
     table.onWatch(link)
     add('t')
     assert.deepEqual(hasFlushed(), isShared)
     turn()
-    assert.deepEqual(
-      [hasFlushed(), told(link.announcer)],
-      [isShared, isShared ? [FRAME.subscribe, FRAME.topics] : []],
-    )
+    assert.equal(hasFlushed(), isShared)
+    assert.deepEqual(told(link.announcer), isShared ? [FRAME.subscribe, FRAME.topics] : [])
   })
 
 test('waits again for a silent sender that has confirmed, also on its next link', () => {
@@ -129,11 +129,13 @@ test('plans one check for an iterator above its buffer, and forgets it at its en
   const { all, messages, push, tasks } = iterating()
   void messages.next()
   push(3)
-  assert.deepEqual([tasks.length, all.behind.size], [0, 1])
+  assert.equal(tasks.length, 0)
+  assert.equal(all.behind.size, 1)
   push(3)
   assert.deepEqual(tasks.length, 1)
   await messages.return?.()
-  assert.deepEqual([all.open.size, all.behind.size], [0, 0])
+  assert.equal(all.open.size, 0)
+  assert.equal(all.behind.size, 0)
 })
 
 test('spares an iterator that has only waited for its turn, and stops checking once it has caught up', async () => {
@@ -146,7 +148,8 @@ test('spares an iterator that has only waited for its turn, and stops checking o
     tasks.shift()?.()
     await next
     turn()
-    assert.deepEqual([all.open.size, tasks.length], [1, count - 3])
+    assert.equal(all.open.size, 1)
+    assert.equal(tasks.length, count - 3)
   }
 })
 

@@ -23,17 +23,18 @@ test('merges the changes of a turn, and answers each check once', async () => {
   a.record('brief').close()
   a.record('u')
   await link.send('watch #9')
-  assert.deepEqual(
-    [link.take(), link.count('topics'), a.timers.size],
-    ['subscribe t, subscribe u, checked #9', 2, 1],
-  )
+  assert.equal(link.take(), 'subscribe t, subscribe u, checked #9')
+  assert.equal(link.count('topics'), 2)
+  assert.equal(a.timers.size, 1)
   first.close()
   await run()
-  assert.deepEqual([link.take(), link.count('topics')], ['unsubscribe t', 2])
+  assert.equal(link.take(), 'unsubscribe t')
+  assert.equal(link.count('topics'), 2)
   a.record('t')
   first.close()
   await link.send('message t =x')
-  assert.deepEqual([link.take(), a.log], ['subscribe t', ['x']])
+  assert.equal(link.take(), 'subscribe t')
+  assert.deepEqual(a.log, ['x'])
 })
 
 test('says whether the process of a share takes the requests of a topic', async () => {
@@ -65,10 +66,9 @@ test('tells only a publisher that has not confirmed, and says whether it can see
   const prompt = await dial('c', 8, WATCH)
   link.isPaused = true
   const first = a.record('t')
-  assert.deepEqual(
-    [await timeOf(first.ready), link.take(), prompt.take()],
-    [1_000, 'subscribe t, overdue #1', 'subscribe t'],
-  )
+  assert.equal(await timeOf(first.ready), 1_000)
+  assert.equal(link.take(), 'subscribe t, overdue #1')
+  assert.equal(prompt.take(), 'subscribe t')
   a.record('brief').close()
   await run()
   assert.equal(link.take(), 'overdue')
@@ -79,7 +79,8 @@ test('tells only a publisher that has not confirmed, and says whether it can see
   await link.close()
   const next = await dial('b', 7, WATCH)
   next.isPaused = true
-  assert.deepEqual([next.take(), await timeOf(a.record('u').ready)], ['', 1_000])
+  assert.equal(next.take(), '')
+  assert.equal(await timeOf(a.record('u').ready), 1_000)
 })
 
 test('reports a skipped topic only if its sender had not read an overdue frame', async () => {
@@ -140,7 +141,8 @@ test('waits for the senders that gossip expects, and only once for one that does
   const ready = watch(a.record('t').ready)
   await run(100)
   assert.equal(ready.state, 'pending')
-  assert.deepEqual([(await dial('b', 7, WATCH)).take(), ready.state], ['subscribe t', 'resolved'])
+  assert.equal((await dial('b', 7, WATCH)).take(), 'subscribe t')
+  assert.equal(ready.state, 'resolved')
   expect(8)
   assert.deepEqual([await timeOf(a.record('t').ready), await timeOf(a.record('t').ready)], [1_000, 0])
   for (let i = 0; i < 2; i++) {
@@ -157,10 +159,8 @@ test('tells the senders that are expected only after its first subscription', as
   const { a, timeOf, dial } = new Script()
   a.record('t')
   a.links.receive({ type: 'link-processes', processes: [1], senders: [7] })
-  assert.deepEqual(
-    [await timeOf(a.record('t').ready), (await dial('b', 7, WATCH)).take()],
-    [0, 'subscribe t, overdue'],
-  )
+  assert.equal(await timeOf(a.record('t').ready), 0)
+  assert.equal((await dial('b', 7, WATCH)).take(), 'subscribe t, overdue')
 })
 
 test('ends the waits, the iterators and the listeners of signals at its shutdown', async () => {
@@ -173,10 +173,9 @@ test('ends the waits, the iterators and the listeners of signals at its shutdown
   await run()
   const iterator = a.links.receiver.messages('u')
   await a.links.close(new Error())
-  assert.deepEqual(
-    [await timeOf(ready), await timeOf(iterator.ready), getEventListeners(signal, 'abort')],
-    [0, 0, []],
-  )
+  assert.equal(await timeOf(ready), 0)
+  assert.equal(await timeOf(iterator.ready), 0)
+  assert.deepEqual(getEventListeners(signal, 'abort'), [])
   assert.equal((await iterator.next()).done, true)
 })
 
@@ -212,7 +211,8 @@ test('rejects invalid arguments of a subscription', () => {
 test('closes a link that confirms a version from the future', async () => {
   const { a, link } = await watched()
   await link.send(`confirm #${link.numbersOf('topics')[0] + 1}`)
-  assert.deepEqual([link.isClosed, a.stats['links.violations']], [true, 1])
+  assert.equal(link.isClosed, true)
+  assert.equal(a.stats['links.violations'], 1)
 })
 
 test('delivers by subject and prefix while subscriptions end, and reports their running calls', async () => {
@@ -243,7 +243,8 @@ test('delivers by subject and prefix while subscriptions end, and reports their 
   hold('u', { subject: 's' })
   await link.send('headers s ={}', 'message u')
   a.links.receiver.inbox.cut()
-  assert.deepEqual([a.log.splice(0), a.failures.length], [['3'], 2])
+  assert.deepEqual(a.log.splice(0), ['3'])
+  assert.equal(a.failures.length, 2)
   for (const [closed, expected] of [
     [3, '0124'],
     [0, '124'],
@@ -275,7 +276,8 @@ test('makes the frames of its topics only as the window allows', async () => {
   await timeOf(ready)
   await link.send('skipped t')
   await link.confirm(link.unconfirmed - MiB + 1)
-  assert.deepEqual([link.take(), a.log], ['subscribe t', ['lost']])
+  assert.equal(link.take(), 'subscribe t')
+  assert.deepEqual(a.log, ['lost'])
   close()
   await link.confirm()
   assert.equal(link.take(), 'overdue')

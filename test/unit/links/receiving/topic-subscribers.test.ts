@@ -103,7 +103,8 @@ test('rejects a bad subject or prefix, and subscribes to nothing then', async ()
   }
   assert.throws(() => messagesOf(b, { subject: 'eu', prefix: 'e' }), /not both/)
   assert.throws(() => messagesOf(b, { buffer: 0 }), /InvalidArgument: messages: the buffer/)
-  assert.deepEqual([b.links.receiver.isSubscribed('orders'), getEventListeners(signal, 'abort')], [false, []])
+  assert.equal(b.links.receiver.isSubscribed('orders'), false)
+  assert.deepEqual(getEventListeners(signal, 'abort'), [])
 })
 
 test('sends nothing for a further subject', async () => {
@@ -165,7 +166,9 @@ test('ends a stalled iterator after its buffer, and delays no other', async () =
   const overflow =
     'SubscriptionOverflow: messages: 197 messages overflowed the buffer, so the iterator has ended'
   assert.deepEqual(await readAll(stalled), ['0', '1', '2', overflow])
-  assert.deepEqual([b.log, b.links.memory.bytes, b.links.receiver.isSubscribed('orders')], [[], 0, false])
+  assert.deepEqual(b.log, [])
+  assert.equal(b.links.memory.bytes, 0)
+  assert.equal(b.links.receiver.isSubscribed('orders'), false)
 })
 
 test('counts unread messages in the budget, and takes them from the iterators that have the most', async () => {
@@ -183,7 +186,8 @@ test('counts unread messages in the budget, and takes them from the iterators th
   assert.equal((await small.next()).value.text(), 'kept')
   for (const messages of abandoned)
     assert.match(String((await readAll(messages)).at(-1)), /^SubscriptionOverflow/)
-  assert.deepEqual([b.log, b.links.memory.bytes], [[], 0])
+  assert.deepEqual(b.log, [])
+  assert.equal(b.links.memory.bytes, 0)
 })
 
 test('leaves nothing behind of 10,000 iterators that have ended in every way', async () => {
@@ -202,7 +206,9 @@ test('leaves nothing behind of 10,000 iterators that have ended in every way', a
   assert.equal((await messagesOf(b, { signal: aborted.signal }).next()).done, true)
   await world.run(10)
   const listeners = [lasting, aborted].flatMap(({ signal }) => getEventListeners(signal, 'abort'))
-  assert.deepEqual([listeners, b.links.memory.bytes, a.links.describe()[0].topics], [[], 0, 1])
+  assert.deepEqual(listeners, [])
+  assert.equal(b.links.memory.bytes, 0)
+  assert.equal(a.links.describe()[0].topics, 1)
 })
 
 /** `b` publishes on the topic that a request names. The way from `a` to `b` for subscriptions is slow. */
@@ -243,7 +249,8 @@ test('keeps a topic that was subscribed again while its removal was on the way, 
   await ask('inbox')
   await world.run(2_000)
   const { topics } = b.links.describe()[0]
-  assert.deepEqual([a.log, topics], [['inbox', 'inbox'], 1])
+  assert.deepEqual(a.log, ['inbox', 'inbox'])
+  assert.equal(topics, 1)
 })
 
 test('knows more new topics than a window holds, also after being blocked', async () => {

@@ -44,7 +44,9 @@ test('writes a steady stream to eight subscribers every 2 ms, in order', async (
   }
   await stream(101, 0.5)
   await assertComplete()
-  assert.deepEqual([delays[0], Math.max(...delays), writes], [0, 2, 8 * 26])
+  assert.equal(delays[0], 0)
+  assert.equal(Math.max(...delays), 2)
+  assert.equal(writes, 8 * 26)
 })
 
 test('holds nothing for seven subscribers, however many members there are', async () => {
@@ -120,6 +122,7 @@ test('finishes sending while the application keeps publishing', async () => {
     isFinished = true
   })
   await stream(80, 0.25)
-  assert.deepEqual([isFinished, Math.max(...delays.slice(4))], [true, 0])
+  assert.equal(isFinished, true)
+  assert.equal(Math.max(...delays.slice(4)), 0)
   await assertComplete()
 })

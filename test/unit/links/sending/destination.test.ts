@@ -52,7 +52,9 @@ test('forgets a member that has left when its link ends', async () => {
   assert.equal(link.isClosed, false)
   await link.close()
   await run(500)
-  assert.deepEqual([a.links.isActive, a.probed, a.timers.size], [false, [], 0])
+  assert.equal(a.links.isActive, false)
+  assert.deepEqual(a.probed, [])
+  assert.equal(a.timers.size, 0)
 })
 
 test('closes the link to a member that has left after 5 minutes', async () => {
@@ -69,7 +71,8 @@ test('replaces the link for a successor and for a new address, but not for new t
   b.list('left')
   b.list('alive')
   await request()
-  assert.deepEqual([link.isClosed, b.link.isClosed], [true, false])
+  assert.equal(link.isClosed, true)
+  assert.equal(b.link.isClosed, false)
   b.list('alive', { address: '127.0.0.2' })
   await run()
   assert.equal(b.link.isClosed, true)
@@ -124,7 +127,8 @@ for (const [topic, isConfirmed, hasGap] of [
     b.answer = 'hello'
     b.list('alive')
     await run(500)
-    assert.deepEqual([b.link.take(), a.links.ending.mayLackSince(60_000)], [hasGap ? 'gap' : '', hasGap])
+    assert.equal(b.link.take(), hasGap ? 'gap' : '')
+    assert.equal(a.links.ending.mayLackSince(60_000), hasGap)
   })
 
 for (const [name, before, during, dials] of [

@@ -11,7 +11,8 @@ test('starts the next link with complete if the broken one was confirmed', async
   await link.close()
   await run(50)
   await request()
-  assert.deepEqual([b.link.take(), a.links.ending.mayLackSince(0)], ['complete, request t', false])
+  assert.equal(b.link.take(), 'complete, request t')
+  assert.equal(a.links.ending.mayLackSince(0), false)
 })
 
 test('repeats a gap until it is confirmed, and dates the loss by that confirmation', async () => {
@@ -22,14 +23,16 @@ test('repeats a gap until it is confirmed, and dates the loss by that confirmati
   for (let i = 0; i < 2; i++) {
     await b.link.close()
     await run(100)
-    assert.deepEqual([b.link.take(), ending.mayLackSince(9_000)], ['gap', true])
+    assert.equal(b.link.take(), 'gap')
+    assert.equal(ending.mayLackSince(9_000), true)
   }
   await b.link.confirm(b.link.unconfirmed - 1)
   await run(100)
   await b.link.confirm()
   await publish('t')
   await run(1_000)
-  assert.deepEqual([ending.mayLackSince(300), ending.mayLackSince(301)], [true, false])
+  assert.equal(ending.mayLackSince(300), true)
+  assert.equal(ending.mayLackSince(301), false)
 })
 
 test('does not dial again after a link that has carried only requests', async () => {
@@ -58,17 +61,17 @@ for (const [answer, dials] of [
 test('checks a skipped topic after 3 s, and then forgets it', async () => {
   const { a, link, run, timeUntil, publish } = await linked()
   await publish('other')
-  assert.deepEqual([link.take(), a.links.ending.mayLackSince(0)], ['', true])
+  assert.equal(link.take(), '')
+  assert.equal(a.links.ending.mayLackSince(0), true)
   assert.equal(await timeUntil(() => link.count('watch') === 2), 3_000)
   link.take()
   await run(5_000)
   assert.equal(link.take('watch', 'sync'), '')
   await link.send('subscribe other', 'overdue')
   await publish('other')
-  assert.deepEqual(
-    [link.take(), await run(500), a.links.ending.mayLackSince(0)],
-    ['message other', 500, false],
-  )
+  assert.equal(link.take(), 'message other')
+  await run(500)
+  assert.equal(a.links.ending.mayLackSince(0), false)
 })
 
 for (const [frames, expected] of [
@@ -84,7 +87,8 @@ for (const [frames, expected] of [
     await link.send(...frames)
     await request('t')
     await run(3_000)
-    assert.deepEqual([link.take(), a.links.ending.mayLackSince(0)], ['request t', expected === 'gap'])
+    assert.equal(link.take(), 'request t')
+    assert.equal(a.links.ending.mayLackSince(0), expected === 'gap')
   })
 
 test('announces a skipped topic once before its next frame, with the overdue frames that it has read', async () => {
@@ -129,10 +133,12 @@ for (const [topics, expected] of [
     b.topics = [...topics]
     await link.close()
     await run(50)
-    assert.deepEqual([b.dials.length, b.link.take()], [2, expected])
+    assert.equal(b.dials.length, 2)
+    assert.equal(b.link.take(), expected)
     await request('other')
     await run(3_000)
-    assert.deepEqual([b.link.take(), a.links.ending.mayLackSince(0)], ['request other', expected === 'gap'])
+    assert.equal(b.link.take(), 'request other')
+    assert.equal(a.links.ending.mayLackSince(0), expected === 'gap')
   })
 
 test('checks its skipped topics before it replaces a link', async () => {
@@ -140,7 +146,8 @@ test('checks its skipped topics before it replaces a link', async () => {
   await publish('other')
   await link.send('retire')
   await run(100)
-  assert.deepEqual([link.take('watch'), b.dials.length], ['watch', 1])
+  assert.equal(link.take('watch'), 'watch')
+  assert.equal(b.dials.length, 1)
 })
 
 test('drops the queued broadcasts that the topics rule out, but no named message', async () => {
@@ -160,10 +167,8 @@ test('sends a receiver without features no checks, headers, deadlines or own top
   await request('t', { headers: { k: 'v' } })
   await run(4_000)
   assert.equal(await timeOf(a.links.ending.flush()), 0)
-  assert.deepEqual(
-    [b.link.take('watch', 'headers', 'deadline', 'subscribed'), a.links.ending.mayLackSince(0)],
-    ['watch', false],
-  )
+  assert.equal(b.link.take('watch', 'headers', 'deadline', 'subscribed'), 'watch')
+  assert.equal(a.links.ending.mayLackSince(0), false)
 })
 
 for (const [id, hasLost] of [
@@ -177,13 +182,15 @@ for (const [id, hasLost] of [
     await publish('t')
     await publish('t')
     b.list('left')
-    assert.deepEqual([a.stats['links.messages.dropped'], a.links.ending.mayLackSince(0)], [2, false])
+    assert.equal(a.stats['links.messages.dropped'], 2)
+    assert.equal(a.links.ending.mayLackSince(0), false)
     b.answer = 'hello'
     b.hello = { process: id }
     b.list('alive')
     assert.equal(a.links.ending.mayLackSince(0), true)
     await run(500)
-    assert.deepEqual([b.link.take(), a.links.ending.mayLackSince(0)], ['gap', hasLost])
+    assert.equal(b.link.take(), 'gap')
+    assert.equal(a.links.ending.mayLackSince(0), hasLost)
   })
 
 for (const messages of [0, 2])
@@ -195,7 +202,8 @@ for (const messages of [0, 2])
     await run(10)
     b.list('failed')
     await run()
-    assert.deepEqual([reply.state, a.stats['links.messages.dropped'] ?? 0], ['not-alive', messages])
+    assert.equal(reply.state, 'not-alive')
+    assert.equal(a.stats['links.messages.dropped'] ?? 0, messages)
     assert.deepEqual(
       [10, 11].map((time) => a.links.ending.mayLackSince(time)),
       [messages > 0, false],
@@ -222,14 +230,16 @@ test('dates a loss that it could not report by the failure of the member', async
   b.hello = { process: 8 }
   b.list('alive')
   await run(500)
-  assert.deepEqual([b.link.take(), a.links.ending.mayLackSince(0)], ['gap', false])
+  assert.equal(b.link.take(), 'gap')
+  assert.equal(a.links.ending.mayLackSince(0), false)
 })
 
 test('puts one gap in the place of the messages that a full queue drops', async () => {
   const { a, link, run, publish, request } = await linked({ memoryLimitBytes: 40_000 })
   await link.send('throttle t')
   for (let i = 0; i < 4; i++) await publish('t', Buffer.alloc(5_000))
-  assert.deepEqual([(await request()).state, a.stats['links.messages.dropped']], ['full', 2])
+  assert.equal((await request()).state, 'full')
+  assert.equal(a.stats['links.messages.dropped'], 2)
   await run(100)
   await link.send('resume t')
   await link.confirm()
@@ -272,10 +282,10 @@ for (const [frame, expected] of [
     void a.publish('t')
     await a.links.close(new Error())
     await run()
-    assert.deepEqual(
-      [link.take(), link.isClosed, a.timers.size, a.links.isActive],
-      [expected, true, 0, false],
-    )
+    assert.equal(link.take(), expected)
+    assert.equal(link.isClosed, true)
+    assert.equal(a.timers.size, 0)
+    assert.equal(a.links.isActive, false)
     assert.equal(a.stats['links.memory.used.bytes'], 0)
   })
 
@@ -341,7 +351,8 @@ test('names its new topics as far as the window allows, and marks those without 
   assert.equal(link.take(), 'subscribed one =\u0001')
   await link.confirm()
   await link.confirm()
-  assert.deepEqual([link.take(), link.isClosed], ['subscribed two, message t', false])
+  assert.equal(link.take(), 'subscribed two, message t')
+  assert.equal(link.isClosed, false)
 })
 
 test('names only the topics after the first list to a peer that has confirmed none', async () => {
@@ -396,7 +407,8 @@ for (const [frame, last, next] of [
     await link.send(frame)
     await link.send('overdue')
     await link.resume()
-    assert.deepEqual([link.take(), b.link.take()], [last, next])
+    assert.equal(link.take(), last)
+    assert.equal(b.link.take(), next)
   })
 
 test('counts a skipped message as no loss for a successor', async () => {
@@ -407,7 +419,8 @@ test('counts a skipped message as no loss for a successor', async () => {
   await run(50)
   await b.link.send('overdue')
   await run(500)
-  assert.deepEqual([b.link.take(), a.links.ending.mayLackSince(0)], ['gap', false])
+  assert.equal(b.link.take(), 'gap')
+  assert.equal(a.links.ending.mayLackSince(0), false)
 })
 
 test('counts what a member has missed before its first link as lost', async () => {

@@ -133,7 +133,8 @@ test('dials only for a reason, hurries for a request, and frees its place at the
   s.link().close('reset')
   s.change({ status: 'left' })
   s.request()
-  assert.deepEqual([s.log, s.context.counters.get('links.broken')], [['finished'], 1])
+  assert.deepEqual(s.log, ['finished'])
+  assert.equal(s.context.counters.get('links.broken'), 1)
 })
 
 test('leaves a broadcast to the pacer only on an open, quiet link with a short queue', () => {
@@ -148,7 +149,8 @@ test('leaves a broadcast to the pacer only on an open, quiet link with a short q
     s.turn()
     assert.deepEqual(publish(), 0)
     s.open()
-    assert.deepEqual([s.written.includes(FRAME.watch), publish()], [held === 1, held])
+    assert.equal(s.written.includes(FRAME.watch), held === 1)
+    assert.equal(publish(), held)
     assert.deepEqual(publish(64 * KiB - s.peer().ledger.outbox.bytes), 0)
     s.turn()
     s.publish()
@@ -172,7 +174,8 @@ test('writes a burst of requests in parts of 16 on a direct link only', () => {
     const s = sending()
     const first = s.request()
     s.open()
-    assert.deepEqual([first.frame.length, first.sentAt], [0, s.clock.now])
+    assert.equal(first.frame.length, 0)
+    assert.equal(first.sentAt, s.clock.now)
     if (isDirect) s.link().addConnection(s.wire).isReading = true
     for (let i = 0; i < 40; i++) s.request()
     assert.deepEqual(s.queued(), isDirect ? 8 : 40)
@@ -189,15 +192,16 @@ test('settles a request once, and keeps a replaced link only while it is open', 
   request.failRemotely('threw', true)
   request.abort(new Error())
   link.closeIfDone()
-  assert.deepEqual(
-    [s.failures, s.peer().ledger.outbox.hasCancelled, s.tasks.length, link.isClosed],
-    [['none'], false, 0, false],
-  )
+  assert.deepEqual(s.failures, ['none'])
+  assert.equal(s.peer().ledger.outbox.hasCancelled, false)
+  assert.equal(s.tasks.length, 0)
+  assert.equal(link.isClosed, false)
   s.request()
   s.turn()
   link.retire()
   while (!link.isDelivered) link.consume(encodeFrame(FRAME.credit, 1))
-  assert.deepEqual([s.peer().link, s.peer().hasLink], [undefined, true])
+  assert.equal(s.peer().link, undefined)
+  assert.equal(s.peer().hasLink, true)
   link.close('reset')
   assert.deepEqual(s.peer().hasLink, false)
   link.tick = () => s.log.push('ticked')
@@ -218,10 +222,9 @@ test('believes the list of an encrypted greeting only after the handshake', () =
     const first = s.link()
     s.greet(0, [1], isEncrypted)
     s.greet(1, [1, 2], isEncrypted)
-    assert.deepEqual(
-      [first.isClosed, s.ids().includes(2), s.peer(1).ledger.needsLink],
-      [true, !isEncrypted, true],
-    )
+    assert.equal(first.isClosed, true)
+    assert.equal(s.ids().includes(2), !isEncrypted)
+    assert.equal(s.peer(1).ledger.needsLink, true)
     s.sayHello(1)
     assert.deepEqual(s.ids(), [0, 1, 2])
   }
@@ -240,7 +243,8 @@ for (const [process, joinedForMs, hasGap] of [
     s.sayHello(0, { process, joinedForMs })
     s.list()
     s.turn()
-    assert.deepEqual([s.written.includes(FRAME.gap), s.to.isWatched], [hasGap, false])
+    assert.equal(s.written.includes(FRAME.gap), hasGap)
+    assert.equal(s.to.isWatched, false)
   })
 
 test('watches a new member until an open link has its topics', () => {
@@ -250,7 +254,9 @@ test('watches a new member until an open link has its topics', () => {
   s.to.onMissed(new Map())
   s.to.onOutcome()
   s.turn()
-  assert.deepEqual([s.to.isWatched, s.written.includes(FRAME.watch), s.link().topicCount], [true, true, 300])
+  assert.equal(s.to.isWatched, true)
+  assert.equal(s.written.includes(FRAME.watch), true)
+  assert.equal(s.link().topicCount, 300)
   s.list()
   assert.deepEqual(s.to.isWatched, false)
   s.to.onMissed(new Map())
@@ -270,10 +276,8 @@ for (const process of [7, 8])
     s.request({ process: 8 })
     assert.equal(s.link(), link)
     s.sayHello(0, { process })
-    assert.deepEqual(
-      [s.peer().topics !== undefined, s.to.gapRecord.lostAt > 0],
-      [process === 7, process === 7],
-    )
+    assert.equal(s.peer().topics !== undefined, process === 7)
+    assert.equal(s.to.gapRecord.lostAt > 0, process === 7)
   })
 
 test('fails only the keyed requests that it has guessed a process for', () => {
@@ -294,7 +298,8 @@ test('fails only the keyed requests that it has guessed a process for', () => {
   for (const call of [{ key: 'k' }, { key: 'k', process: 2 }, {}]) shared.request(call)
   shared.sayHello(2)
   shared.list(2, '')
-  assert.deepEqual([shared.failures, shared.queued(2)], [['unreachable'], 2])
+  assert.deepEqual(shared.failures, ['unreachable'])
+  assert.equal(shared.queued(2), 2)
 })
 
 test('gives a process that it hears from while staging each message once', () => {
@@ -304,9 +309,12 @@ test('gives a process that it hears from while staging each message once', () =>
   s.to.onHeardFrom(2, undefined)
   s.open(1)
   s.sayHello(2)
-  assert.deepEqual([s.peer(2).state, s.queued(2)], ['dialling', 0])
+  assert.equal(s.peer(2).state, 'dialling')
+  assert.equal(s.queued(2), 0)
   s.list(2)
-  assert.deepEqual([s.ids(), s.queued(1), s.queued(2)], [[1, 2], 1, 1])
+  assert.deepEqual(s.ids(), [1, 2])
+  assert.equal(s.queued(1), 1)
+  assert.equal(s.queued(2), 1)
   s.change({ status: 'left' })
   s.to.onHeardFrom(3, undefined)
   assert.deepEqual(s.ids(), [1, 2])
@@ -328,7 +336,8 @@ test('keeps its queue if a member is not shared after all, and stages for a full
   s.greet(0, [1])
   s.to.tick()
   s.greet(1, [0])
-  assert.deepEqual([s.peer().state, s.queued()], ['dialling', 1])
+  assert.equal(s.peer().state, 'dialling')
+  assert.equal(s.queued(), 1)
   s.greet(0, [2, 3])
   s.open(2)
   s.to.tick()
@@ -343,7 +352,8 @@ test('sends as to a single process after a wrong list', () => {
   s.greet(0, [1])
   s.greet(1, [0])
   s.open()
-  assert.deepEqual([s.peer().state, s.written.includes(FRAME.message)], ['open', true])
+  assert.equal(s.peer().state, 'open')
+  assert.equal(s.written.includes(FRAME.message), true)
 })
 
 test('asks a member anew when its last process is gone, and passes on the loss', () => {
@@ -351,7 +361,8 @@ test('asks a member anew when its last process is gone, and passes on the loss',
   s.share(1)
   s.to.reportLoss()
   s.lose(1)
-  assert.deepEqual([s.peer().state, s.peer().ledger.hasUnsent], ['dialling', true])
+  assert.equal(s.peer().state, 'dialling')
+  assert.equal(s.peer().ledger.hasUnsent, true)
 })
 
 for (const status of ['alive', 'left'] as const)
@@ -363,7 +374,8 @@ for (const status of ['alive', 'left'] as const)
     s.request()
     s.change({ status })
     s.to.tick()
-    assert.deepEqual([s.failures, s.ids().includes(0)], [['unreachable'], status === 'alive'])
+    assert.deepEqual(s.failures, ['unreachable'])
+    assert.equal(s.ids().includes(0), status === 'alive')
     s.to.onOutcome()
     assert.deepEqual(s.ids().includes(0), status === 'alive')
   })
@@ -382,7 +394,8 @@ test('ends the backoff of a process that a greeting omits, and not of one that i
   for (const id of [1, 2, 3]) s.link(id).close('reset')
   s.peer(1).retryNow()
   s.greet(1, [1, 2])
-  assert.deepEqual([s.peer(2).state, s.peer(3).state], ['waiting', 'dialling'])
+  assert.equal(s.peer(2).state, 'waiting')
+  assert.equal(s.peer(3).state, 'dialling')
 })
 
 test('sends a leaving process what is addressed to it, but fails it after a refusal', () => {
@@ -390,7 +403,8 @@ test('sends a leaving process what is addressed to it, but fails it after a refu
   s.share(1, 2)
   s.request({ process: 1 })
   s.peer(1).onProcesses([2])
-  assert.deepEqual([s.queued(1), s.failures], [1, []])
+  assert.equal(s.queued(1), 1)
+  assert.deepEqual(s.failures, [])
   s.request({ process: 3 })
   s.greet(3, [2])
   assert.deepEqual(s.failures, ['not-alive'])
@@ -403,7 +417,8 @@ test('does not spare a process a named message because one that is gone has subs
   s.lose(1)
   s.peer(1).setListed(false)
   s.publish()
-  assert.deepEqual([s.queued(2), s.peer(1).state], [1, 'gone'])
+  assert.equal(s.queued(2), 1)
+  assert.equal(s.peer(1).state, 'gone')
 })
 
 test('keeps a bounded number of peers, and forgets none that runs', () => {
@@ -416,7 +431,8 @@ test('keeps a bounded number of peers, and forgets none that runs', () => {
   )
   s.request({ process: 2 ** 31 })
   s.to.tick()
-  assert.deepEqual([s.ids().length, s.failures], [2 * MAX_PROCESSES, ['not-alive']])
+  assert.equal(s.ids().length, 2 * MAX_PROCESSES)
+  assert.deepEqual(s.failures, ['not-alive'])
 })
 
 for (const [use, isDisposable, act] of [
@@ -447,7 +463,8 @@ test('is not disposable with an unconfirmed message, or with a skipped one and n
   assert.deepEqual(s.to.isDisposable, false)
   s.peer().advance()
   s.open()
-  assert.deepEqual([s.to.isDisposable, s.written.includes(FRAME.watch)], [true, true])
+  assert.equal(s.to.isDisposable, true)
+  assert.equal(s.written.includes(FRAME.watch), true)
 })
 
 test('watches a member while it is alive, and keeps its link until it is reaped', () => {
@@ -458,7 +475,8 @@ test('watches a member while it is alive, and keeps its link until it is reaped'
   assert.deepEqual(s.to.isWatched, true)
   s.change({ status: 'left' })
   s.change({ status: 'left' })
-  assert.deepEqual([s.to.isWatched, s.peer().state], [false, 'open'])
+  assert.equal(s.to.isWatched, false)
+  assert.equal(s.peer().state, 'open')
   s.change()
   assert.deepEqual(s.peer().hasLink, false)
 })
@@ -479,7 +497,9 @@ test('keeps an early topic until the link has reached its version, and only from
   topics.onEarly('old', true, 2)
   for (const topic of 'tu') topics.onEarly(topic, true, 4)
   topics.onChange('t', true)
-  assert.deepEqual([topics.has('old'), topics.onVersion(3), topics.onVersion(4)], [false, [], ['u']])
+  assert.equal(topics.has('old'), false)
+  assert.deepEqual(topics.onVersion(3), [])
+  assert.deepEqual(topics.onVersion(4), ['u'])
   for (const process of [7, 8]) {
     const s = sending()
     s.to.watch()

@@ -31,16 +31,15 @@ test('holds its first frames for a second while a process is blocked', async () 
   await request()
   await request()
   await run(999)
-  assert.deepEqual([taken(), states()], [['', ''], 'open,connecting'])
+  assert.deepEqual(taken(), ['', ''])
+  assert.equal(states(), 'open,connecting')
   await run(1)
   assert.deepEqual(taken(), ['message t, message t =for 1, request t, request t', ''])
   await b.linkTo(2).send(hello({ process: 2 }), 'subscribe t', 'topics', 'overdue')
+  assert.deepEqual(taken(), ['', 'message t'])
   assert.deepEqual(
-    [taken(), b.dials.map(({ process }) => process)],
-    [
-      ['', 'message t'],
-      [0, 1, 2],
-    ],
+    b.dials.map(({ process }) => process),
+    [0, 1, 2],
   )
 })
 
@@ -93,7 +92,8 @@ for (const by of ['a list', 'its own link'])
     b.processes = [1, 2]
     await (by === 'a list' ? relist(1, 1, 2) : dial('b', 2))
     await dial('b', 2)
-    assert.deepEqual([taken(), b.dials.length], [['message t', 'message t =all'], 3])
+    assert.deepEqual(taken(), ['message t', 'message t =all'])
+    assert.equal(b.dials.length, 3)
   })
 
 for (const by of ['a list', 'its own link'])
@@ -164,10 +164,10 @@ test('believes only a process itself that it has left, and tells it of its gap w
   await old.send('resume t')
   await publish('t', 'missed')
   await run(1_000)
-  assert.deepEqual(
-    [old.take(), old.isClosed, b.dials.length, a.links.ending.mayLackSince(0)],
-    ['message t, message t =queued, complete', true, 3, false],
-  )
+  assert.equal(old.take(), 'message t, message t =queued, complete')
+  assert.equal(old.isClosed, true)
+  assert.equal(b.dials.length, 3)
+  assert.equal(a.links.ending.mayLackSince(0), false)
   await relist(1, 1, 2)
   assert.equal(taken()[1], 'gap')
 })
@@ -180,10 +180,10 @@ test('drops the queue of a process whose link breaks after it has left, without 
   await relist(1, 2)
   await b.linkTo(1).close()
   await run(3_000)
-  assert.deepEqual(
-    [reply.state, a.probed, b.dials.length, a.links.ending.mayLackSince(0)],
-    ['unreachable', [], 3, false],
-  )
+  assert.equal(reply.state, 'unreachable')
+  assert.deepEqual(a.probed, [])
+  assert.equal(b.dials.length, 3)
+  assert.equal(a.links.ending.mayLackSince(0), false)
   b.list('failed')
   for (const ms of [0, 61_000]) {
     await run(ms)
@@ -198,10 +198,8 @@ test('dials a process that is addressed before it is listed, and gives up on one
   b.processes = [1, 2, 3]
   await publishTo(3)
   await publishTo(9)
-  assert.deepEqual(
-    [taken(), (await request('t', { process: 8 })).state],
-    [['', '', 'message t =for 3'], 'not-alive'],
-  )
+  assert.deepEqual(taken(), ['', '', 'message t =for 3'])
+  assert.equal((await request('t', { process: 8 })).state, 'not-alive')
   await run(3_000)
   assert.equal(states(), 'open,open,open')
 })

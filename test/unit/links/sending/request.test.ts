@@ -12,7 +12,8 @@ test('passes a request to the first handler, and its return value back', async (
   b.subscribe('who', () => assert.fail('the second handler was called'))
   const reply = await world.outcome(a.request('b', 'who'))
   assert.ok(!(reply instanceof Error))
-  assert.deepEqual([reply.from, reply.json()], ['b', ['who', 'a', true]])
+  assert.equal(reply.from, 'b')
+  assert.deepEqual(reply.json(), ['who', 'a', true])
 })
 
 for (const [name, options] of Object.entries({ 'without keys': {}, 'with keys': WITH_KEY })) {
@@ -70,8 +71,12 @@ test('returns the message and the code of a thrown error, but not its stack', as
   })
   const error = await world.outcome(a.request('b', 'throw'))
   assert.ok(error instanceof RequestFailed)
-  assert.deepEqual([error.reason, error.mayHaveRun, error.member, error.topic], ['threw', true, 'b', 'throw'])
-  assert.deepEqual([error.cause?.message, { ...error.cause }], ['no such key', { code: 'ENOKEY' }])
+  assert.equal(error.reason, 'threw')
+  assert.equal(error.mayHaveRun, true)
+  assert.equal(error.member, 'b')
+  assert.equal(error.topic, 'throw')
+  assert.equal(error.cause?.message, 'no such key')
+  assert.deepEqual({ ...error.cause }, { code: 'ENOKEY' })
   assert.doesNotMatch(`${error.stack}${error.cause?.stack}`, /secretFunction/)
   const values = [() => 7n, () => new Uint8Array(16 * MiB + 1), () => Promise.reject(Object.create(null))]
   for (const [i, handler] of values.entries()) {
@@ -133,7 +138,8 @@ test('holds requests and messages for a second while their member is unknown', a
   const request = a.request('late', 'echo', 'held')
   await world.run(900)
   world.list('late', 'alive')
-  assert.deepEqual([await result(request), late.log], ['held', ['held']])
+  assert.equal(await result(request), 'held')
+  assert.deepEqual(late.log, ['held'])
   const from = world.now
   assert.equal(await result(a.request('nobody', 'echo')), 'not-alive')
   assert.equal(world.now - from, 1_000)
@@ -154,7 +160,8 @@ test('fails a request as soon as its process ends or its member fails', async ()
     assert.equal(await result(request), 'broken, may have run', how)
     assert.ok(world.now - from <= 1)
     if (how !== 'killed') continue
-    assert.deepEqual([await result(a.request('b', 'hang')), a.probed], ['unreachable', ['b']])
+    assert.equal(await result(a.request('b', 'hang')), 'unreachable')
+    assert.deepEqual(a.probed, ['b'])
     assert.deepEqual(
       a.links.describe().map(({ state, error }) => [state, error]),
       [['retrying', 'ECONNREFUSED']],
@@ -226,7 +233,9 @@ test('does not run a request that was given up in a queue, in a backlog or betwe
   void world.sleep(100).then(() => waiting.abort())
   assert.equal(await result(a.request('b', 'work', '', { signal: waiting.signal })), 'AbortError')
   await world.run(5_000)
-  assert.deepEqual([ran, b.stats['links.held.bytes'], a.stats['links.queued.bytes']], [[], 0, 0])
+  assert.deepEqual(ran, [])
+  assert.equal(b.stats['links.held.bytes'], 0)
+  assert.equal(a.stats['links.queued.bytes'], 0)
 })
 
 test('responds to a burst that exceeds the limit of running handlers', async () => {
@@ -240,7 +249,8 @@ test('responds to a burst that exceeds the limit of running handlers', async () 
     return 'done'
   })
   const requests = numbers(4_000).map(() => a.request('b', 'work'))
-  assert.deepEqual([await tally(world, requests), peak], [{ done: 4_000 }, 1_024])
+  assert.deepEqual(await tally(world, requests), { done: 4_000 })
+  assert.equal(peak, 1_024)
 })
 
 test('ends handlers that call each other with full, long before their timeouts', async () => {
@@ -264,7 +274,9 @@ test('ends handlers that call each other with full, long before their timeouts',
     b.request('a', 'call', '', options),
   ])
   const { done = 0, full } = await tally(world, requests)
-  assert.deepEqual([done + full, full > 0, world.now < 3_000], [2_048, true, true])
+  assert.equal(done + full, 2_048)
+  assert.ok(full > 0)
+  assert.ok(world.now < 3_000)
 })
 
 test('fails the requests that wait at the sender for a saturated topic', async () => {
@@ -308,5 +320,6 @@ test('sends a small request between the parts of a large one', async () => {
 test('serves its own requests without a connection', async () => {
   const { world, b, result } = await pair()
   assert.equal(await result(b.request('b', 'echo', 'self')), 'self')
-  assert.deepEqual([world.connections.length, b.links.describe().length], [1, 1])
+  assert.equal(world.connections.length, 1)
+  assert.equal(b.links.describe().length, 1)
 })

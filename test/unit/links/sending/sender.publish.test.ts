@@ -13,7 +13,11 @@ test('delivers to all handlers of the subscribers, in order, and sends nothing t
   const texts = ['small', 'x'.repeat(200_000), 'after the large one']
   for (const text of texts) void a.publish('news', text)
   await world.run(2_000)
-  assert.deepEqual([a.log, b.log], [texts, texts.flatMap((text) => [text, text])])
+  assert.deepEqual(a.log, texts)
+  assert.deepEqual(
+    b.log,
+    texts.flatMap((text) => [text, text]),
+  )
   assert.ok(c.stats['links.received.bytes'] < 100)
 })
 
@@ -22,7 +26,8 @@ test('dials no link for a member that only subscribes, and sets no timer', async
   const [a] = [world.add('a'), world.add('b')]
   await a.record('news').ready
   await world.run(10_000)
-  assert.deepEqual([world.connections.length, a.links.isActive], [0, false])
+  assert.equal(world.connections.length, 0)
+  assert.equal(a.links.isActive, false)
 })
 
 test('delivers what is published after ready, and nothing after close', async () => {
@@ -38,7 +43,8 @@ test('delivers what is published after ready, and nothing after close', async ()
   const received = b.stats['links.received.bytes']
   void a.publish('news', 'x'.repeat(1_000))
   await world.run(10)
-  assert.deepEqual([b.log, b.stats['links.received.bytes']], [['first'], received])
+  assert.deepEqual(b.log, ['first'])
+  assert.equal(b.stats['links.received.bytes'], received)
 })
 
 test('delivers a message with a name, and to itself, without waiting for ready', async () => {
@@ -95,7 +101,8 @@ test('reports the error of a handler, and calls the others', async () => {
   await world.outcome(b.record('news').ready)
   void a.publish('news', 'text')
   await world.run(10)
-  assert.deepEqual([b.log, b.failures], [['text'], [['news', 'threw', error]]])
+  assert.deepEqual(b.log, ['text'])
+  assert.deepEqual(b.failures, [['news', 'threw', error]])
 })
 
 test('gives each handler a payload of its own, which it may change or transfer', async () => {
@@ -118,7 +125,11 @@ test('gives each handler a payload of its own, which it may change or transfer',
   })
   assert.deepEqual(await world.outcome(Promise.all(replies)), Array(8).fill(true))
   await world.run(100)
-  assert.deepEqual([kept.map((message) => message.text()), b.failures], [[...texts, ...texts], []])
+  assert.deepEqual(
+    kept.map((message) => message.text()),
+    [...texts, ...texts],
+  )
+  assert.deepEqual(b.failures, [])
   assert.equal(await result(world.add('c').request('b', 'echo', 'new link')), 'new link')
 })
 
@@ -172,7 +183,9 @@ test('lets a slow subscriber set the pace, without loss and without delay for ot
   assert.ok(a.stats['links.queued.bytes'] < 2 * MiB && b.stats['links.held.bytes'] < 20 * MiB)
   await world.outcome(publishing)
   await world.run(10_000)
-  assert.deepEqual([handled, b.log, longestWait < 100], [2_500, [], true])
+  assert.equal(handled, 2_500)
+  assert.deepEqual(b.log, [])
+  assert.ok(longestWait < 100)
 })
 
 test('serves other topics between the calls of a slow synchronous handler', async () => {
@@ -204,7 +217,8 @@ test('keeps other topics working while one is stalled and its queue is full', as
     )
     await world.run(5_000)
   }
-  assert.deepEqual([await result(a.request('b', 'echo', 'ok')), handled], ['ok', 70])
+  assert.equal(await result(a.request('b', 'echo', 'ok')), 'ok')
+  assert.equal(handled, 70)
   assert.equal(await result(a.request('b', 'stalled')), 'full')
 })
 
@@ -227,7 +241,8 @@ test('waits at most two seconds for a blocked subscriber, and reports the gap to
   await world.run(1_000)
   void a.publish('news', Uint8Array.of(60))
   await world.run(10)
-  assert.deepEqual([b.log, c.log], [[...numbers(33), 'lost', '60'], numbers(61)])
+  assert.deepEqual(b.log, [...numbers(33), 'lost', '60'])
+  assert.deepEqual(c.log, numbers(61))
 })
 
 test('bounds the queues of the process, counts a shared message once, and spares healthy peers', async () => {
@@ -293,7 +308,9 @@ test('frees a large message only when no queue and no socket needs it', async ()
     await world.run(50)
     b.unblock()
     await world.run(1_000)
-    assert.deepEqual([a.log, b.log, c.log], [['true'], how.includes('failed') ? [] : ['true'], ['true']], how)
+    assert.deepEqual(a.log, ['true'], how)
+    assert.deepEqual(b.log, how.includes('failed') ? [] : ['true'], how)
+    assert.deepEqual(c.log, ['true'], how)
     assert.ok(!Buffer.concat(written).includes(Buffer.alloc(100, 0xdd)), how)
   }
 })
@@ -355,7 +372,8 @@ test('keeps the link of a blocked subscriber for a full window of empty messages
   await world.run(100)
   b.unblock()
   await world.run(1_000)
-  assert.deepEqual([b.log.length, b.log.includes('lost')], [17_000, false])
+  assert.equal(b.log.length, 17_000)
+  assert.equal(b.log.includes('lost'), false)
 })
 
 test('opens the links of a first publish in groups, which unresponsive members cannot occupy', async () => {
@@ -377,5 +395,7 @@ test('closes a link after five minutes without use, and then needs no timer', as
   await world.run(299_000)
   assert.equal(world.openConnections.length, 1)
   await world.run(3_000)
-  assert.deepEqual([world.openConnections.length, a.links.isActive, b.links.isActive], [0, false, false])
+  assert.equal(world.openConnections.length, 0)
+  assert.equal(a.links.isActive, false)
+  assert.equal(b.links.isActive, false)
 })

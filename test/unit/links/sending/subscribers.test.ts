@@ -30,14 +30,16 @@ function scene() {
 
 test('reports one change once, and only for topics that were asked for', async () => {
   const { world, a, b, list, events } = scene()
-  assert.deepEqual(
-    [await list(), await list('u'), await list(''), world.now],
-    ['b7', '', 'InvalidArgument', 0],
-  )
+  assert.equal(await list(), 'b7')
+  assert.equal(await list('u'), '')
+  assert.equal(await list(''), 'InvalidArgument')
+  assert.equal(world.now, 0)
   await b.link.send('unsubscribe t', 'subscribe other')
   assert.deepEqual([await events(), await events(30_000)], ['t', ''])
   await b.link.send('subscribe t', 'subscribe u')
-  assert.deepEqual([await events(), await list(), await events()], ['t,u', 'b7', ''])
+  assert.equal(await events(), 't,u')
+  assert.equal(await list(), 'b7')
+  assert.equal(await events(), '')
   await b.link.send('unsubscribe t', 'subscribe t')
   assert.equal(await events(), '')
   b.list('left')
@@ -53,10 +55,9 @@ test('lists its own subscription without a link, and reports a change that a sec
   const subscription = a.record('t')
   const during = ask()
   subscription.close()
-  assert.deepEqual(
-    [await during, await events(), a.links.receiver.isActive],
-    [[{ name: 'a', process: a.id }], 't', false],
-  )
+  assert.deepEqual(await during, [{ name: 'a', process: a.id }])
+  assert.equal(await events(), 't')
+  assert.equal(a.links.receiver.isActive, false)
 })
 
 test('waits 2 s for the topics of a member, once in each of its lives', async () => {
@@ -64,14 +65,18 @@ test('waits 2 s for the topics of a member, once in each of its lives', async ()
   await publish('t', '', 'unknown')
   await run(120)
   b.answer = 'greeting'
-  assert.deepEqual([await list(), await list(), world.now], ['?b', '?b', 2_120])
+  assert.equal(await list(), '?b')
+  assert.equal(await list(), '?b')
+  assert.equal(world.now, 2_120)
   b.list('failed')
   b.list('alive')
-  assert.deepEqual([await list(), world.now], ['?b', 4_120])
+  assert.equal(await list(), '?b')
+  assert.equal(world.now, 4_120)
   await events()
   await b.link.send(hello())
   await b.link.resume()
-  assert.deepEqual([await events(), await list()], ['t', 'b7'])
+  assert.equal(await events(), 't')
+  assert.equal(await list(), 'b7')
 })
 
 test('does not wait longer for a member that joins during the call', async () => {
@@ -80,16 +85,19 @@ test('does not wait longer for a member that joins during the call', async () =>
   world.schedule.at(1_000, () => {
     member('c').answer = 'greeting'
   })
-  assert.deepEqual([await list(), world.now], ['?b,?c', 2_000])
+  assert.equal(await list(), '?b,?c')
+  assert.equal(world.now, 2_000)
 })
 
 test('lists unreachable subscribers last without waiting, and the processes of a share by ID', async () => {
   const { world, a, b, member, list, events } = scene()
   member('c').processes = [5, 3, 4]
   member('d').answer = 'reset'
-  assert.deepEqual([await list(), world.now], ['b7,c3,c4,c5,?d', 0])
+  assert.equal(await list(), 'b7,c3,c4,c5,?d')
+  assert.equal(world.now, 0)
   await b.link.close()
-  assert.deepEqual([await events(), await list()], ['t', 'c3,c4,c5,b7,?b,?d'])
+  assert.equal(await events(), 't')
+  assert.equal(await list(), 'c3,c4,c5,b7,?b,?d')
   assert.equal(await events(50), 't')
   b.answer = 'reset'
   a.links.onMemberRestarted('b', 8)
@@ -100,7 +108,8 @@ test('loads the topics on a link that has not needed them', async () => {
   const { world, b, request, list } = scene()
   b.topics = numbers(300)
   await request()
-  assert.deepEqual([await list('5'), world.now], ['b7', 0])
+  assert.equal(await list('5'), 'b7')
+  assert.equal(world.now, 0)
 })
 
 test('reports a topic from the opposite link, and its end', async () => {
@@ -160,9 +169,12 @@ for (const end of ['stopCalls', 'close'] as const)
     void a.links[end](error)
     assert.equal(await world.outcome(pending, 0), error)
     b.list('left')
-    assert.deepEqual([await events(3_000), reply.state, inbound.isClosed], ['', 'RangeError', true])
+    assert.equal(await events(3_000), '')
+    assert.equal(reply.state, 'RangeError')
+    assert.equal(inbound.isClosed, true)
     b.list('alive')
-    assert.deepEqual([await events(), (await dial()).isClosed], ['', true])
+    assert.equal(await events(), '')
+    assert.equal((await dial()).isClosed, true)
   })
 
 test('forgets the topics of a process when a link reaches its successor', async () => {

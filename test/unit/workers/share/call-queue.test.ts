@@ -25,7 +25,8 @@ test('calls beyond 10,000, or beyond 16 MiB of payload, are rejected', () => {
     [256, eventOf(65_536)],
   ] as const) {
     const { queue, errors } = queueWith(Array(limit + 1).fill(command))
-    assert.deepEqual([queue.takeAll().length, errors], [limit, ['ERR_SHARE_FAILED']])
+    assert.equal(queue.takeAll().length, limit)
+    assert.deepEqual(errors, ['ERR_SHARE_FAILED'])
   }
 })
 
@@ -38,5 +39,9 @@ test('a call is rejected after a minute, but pings() and seed functions keep wai
   queue.expire(59_999)
   assert.equal(errors.length, 0)
   queue.expire(60_000)
-  assert.deepEqual([queue.takeAll().map(({ command }) => command), errors], [patient, ['ERR_SHARE_FAILED']])
+  assert.deepEqual(
+    queue.takeAll().map(({ command }) => command),
+    patient,
+  )
+  assert.deepEqual(errors, ['ERR_SHARE_FAILED'])
 })

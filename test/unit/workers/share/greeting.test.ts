@@ -104,7 +104,8 @@ test('a malformed message is counted, is not delivered, and ends the connection'
   ].entries()) {
     const { seen, closed } = await greet(t, messages)
     await closed
-    assert.deepEqual([seen.malformed, seen.mails.length], [1, messages.length === 1 ? 0 : 1], `case ${i}`)
+    assert.equal(seen.malformed, 1, `case ${i}`)
+    assert.equal(seen.mails.length, messages.length === 1 ? 0 : 1, `case ${i}`)
   }
 })
 
@@ -124,7 +125,8 @@ test('a malformed reply, or arguments above the limit, reject only their call', 
   const probe = (name = 'a') => connection.ask({ type: 'probe', name })
   for (const _ of bad) await assert.rejects(probe(), { code: 'ERR_SHARE_FAILED' })
   await assert.rejects(probe('x'.repeat(2 ** 25)), { code: 'ERR_INVALID_ARGUMENT' })
-  assert.deepEqual([await probe(), seen.malformed], [good, bad.length])
+  assert.deepEqual(await probe(), good)
+  assert.equal(seen.malformed, bad.length)
 })
 
 test('a damaged member record is either refused or readable', () => {

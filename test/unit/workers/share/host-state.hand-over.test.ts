@@ -28,7 +28,8 @@ test('the newest process takes over, after the events have gone out', () => {
   host.report(1, 'ready')
   host.command(1, EVENT)
   host.reply('user-event')
-  assert.deepEqual([host.receivers('prepare'), host.count('flush-events')], [[2], 0])
+  assert.deepEqual(host.receivers('prepare'), [2])
+  assert.equal(host.count('flush-events'), 0)
   host.report(2, 'ready')
   for (const command of [EVENT, QUERY, { type: 'sync' } as const]) host.command(1, command)
   host.pass(50)
@@ -39,13 +40,15 @@ test('the newest process takes over, after the events have gone out', () => {
   assert.deepEqual(host.results, [])
   host.reply('flush-events')
   host.pass(50)
-  assert.deepEqual([host.results, host.receivers('dismiss')], [['prepared'], []])
+  assert.deepEqual(host.results, ['prepared'])
+  assert.deepEqual(host.receivers('dismiss'), [])
   assert.deepEqual(host.told.at(-1), { type: 'flush-deliveries' })
   assert.deepEqual(
     [1, 2].map((id) => host.got(id, 'closed')[0].successor),
     ['other', 'you'],
   )
-  assert.deepEqual([host.states(3), host.disconnected], [['wait'], [1, 2, 3]])
+  assert.deepEqual(host.states(3), ['wait'])
+  assert.deepEqual(host.disconnected, [1, 2, 3])
 })
 
 test('a closing member gets no commands', () => {
@@ -56,7 +59,8 @@ test('a closing member gets no commands', () => {
   host.command(1, { type: 'sync' })
   host.state.onDisconnected(3)
   host.pass(1_000)
-  assert.deepEqual([host.asked.length, host.told.length], [asked, told])
+  assert.equal(host.asked.length, asked)
+  assert.equal(host.told.length, told)
 })
 
 test('a blocked process does not delay the hand-over', () => {
@@ -72,7 +76,8 @@ test('a blocked process does not delay the hand-over', () => {
   host.pass(1)
   host.report(2, 'ready')
   host.reply('flush-events')
-  assert.deepEqual([host.results, host.receivers('dismiss')], [['prepared'], [4, 3]])
+  assert.deepEqual(host.results, ['prepared'])
+  assert.deepEqual(host.receivers('dismiss'), [4, 3])
 })
 
 test('the next process is asked immediately if one is unable, exits or leaves', () => {
@@ -95,17 +100,20 @@ test('a slow successor is the only one asked, and gets 15 s', () => {
     host.report(2, 'preparing')
     host.pass(1_000)
   }
-  assert.deepEqual([host.receivers('prepare'), host.count('flush-events')], [[2], 1])
+  assert.deepEqual(host.receivers('prepare'), [2])
+  assert.equal(host.count('flush-events'), 1)
 })
 
 test('the host process waits 6 s for a blocked successor', () => {
   const host = hostWith(1)
   host.handOver()
   host.pass(5_999)
-  assert.deepEqual([host.receivers('prepare'), host.count('flush-events')], [[1], 0])
+  assert.deepEqual(host.receivers('prepare'), [1])
+  assert.equal(host.count('flush-events'), 0)
   host.pass(1)
   host.reply('flush-events')
-  assert.deepEqual([host.results, host.got(1, 'closed')[0].successor], [['unprepared'], 'none'])
+  assert.deepEqual(host.results, ['unprepared'])
+  assert.equal(host.got(1, 'closed')[0].successor, 'none')
 })
 
 test('a successor that exits is not named', () => {
@@ -129,7 +137,8 @@ test('a shutdown without a leave is no leave, but waits for that of the last pro
   alone.command(1, { type: 'leave' })
   alone.handOver()
   alone.reply('flush-events')
-  assert.deepEqual([alone.results, alone.count('leave')], [['last'], 0])
+  assert.deepEqual(alone.results, ['last'])
+  assert.equal(alone.count('leave'), 0)
   const host = hostWith(1)
   host.handOver()
   host.command(1, { type: 'leave' })

@@ -52,14 +52,17 @@ describe('admission', () => {
       host.hello(1, { [option]: value })
       assert.deepEqual(host.states(1), ['refused'])
       assert.match(JSON.stringify(host.responses(1)), new RegExp(`has the ${option} .*${value}`))
-      assert.deepEqual([host.disconnected, host.told], [[1], []])
+      assert.deepEqual(host.disconnected, [1])
+      assert.deepEqual(host.told, [])
     })
 
   test('a process with another protocol waits, and the member has its tags', () => {
     const host = new LoneHost({ own: { http: '1' } })
     host.hello(1, { protocol: PROTOCOL + 1, tags: { http: '2' } })
     host.hello(1, { protocol: PROTOCOL + 1, tags: { http: '3' } })
-    assert.deepEqual([host.states(1), host.disconnected, host.told], [['wait'], [], []])
+    assert.deepEqual(host.states(1), ['wait'])
+    assert.deepEqual(host.disconnected, [])
+    assert.deepEqual(host.told, [])
     assert.deepEqual(host.published, [{ http: '1,2' }, { http: '1,3' }])
     host.command(1, LEAVE)
     assert.deepEqual(host.disconnected, [1], 'it must not send commands')
@@ -69,7 +72,8 @@ describe('admission', () => {
   test('a process of 0.3.0 is asked to retry', () => {
     const host = new LoneHost()
     host.state.onHello(1, { version: '0.1.0', pid: 2, nodeName: 'web', label: '', tags: {} })
-    assert.deepEqual([host.states(1), host.disconnected], [['later'], [1]])
+    assert.deepEqual(host.states(1), ['later'])
+    assert.deepEqual(host.disconnected, [1])
   })
 
   test('a process whose tags do not fit attaches when they do', () => {
@@ -77,15 +81,11 @@ describe('admission', () => {
     const [a, b] = ['a', 'b'].map((name) => ({ [name]: 'x'.repeat(300) }))
     host.hello(1, { tags: a })
     host.hello(2, { tags: b })
-    assert.deepEqual([host.states(2), host.published], [['wait'], [a]])
+    assert.deepEqual(host.states(2), ['wait'])
+    assert.deepEqual(host.published, [a])
     host.state.onDisconnected(1)
-    assert.deepEqual(
-      [host.states(2), host.published],
-      [
-        ['wait', 'welcome'],
-        [a, b],
-      ],
-    )
+    assert.deepEqual(host.states(2), ['wait', 'welcome'])
+    assert.deepEqual(host.published, [a, b])
   })
 
   test('nobody attaches to a member that leaves or closes', () => {
@@ -120,7 +120,8 @@ describe('routing', () => {
     host.hello(1)
     host.crash.memory.saveNumbers(1, 2, 3, 4)
     const mirror = { type: 'mirror', seq: 1, through: 1, bytes: new Uint8Array(0) } as const
-    assert.deepEqual([host.state.route(mirror), host.state.route(mirror, 1)], [false, true])
+    assert.equal(host.state.route(mirror), false)
+    assert.equal(host.state.route(mirror, 1), true)
     assert.equal(host.state.route({ type: 'watchers', ip: '', wanted: [] }, 1), false)
     const clocks = new Uint8Array(Float64Array.of(1, 2, 3, 4).buffer)
     assert.deepEqual(host.got(1, 'mail'), [{ type: 'mail', mail: mirror, clocks }])
@@ -170,7 +171,8 @@ describe('routing', () => {
       host.reply('query', reply)
       host.reply('next-pings', reply)
       host.state.onDisconnected(1)
-      assert.deepEqual([host.count('query-close'), host.count('end-pings')], reply.ok ? [1, 1] : [0, 0])
+      assert.equal(host.count('query-close'), reply.ok ? 1 : 0)
+      assert.equal(host.count('end-pings'), reply.ok ? 1 : 0)
     }
   })
 
@@ -198,7 +200,8 @@ describe('routing', () => {
       host.got(1, 'reply').map(({ commandId, reply }) => [commandId, !reply.ok && reply.error.code]),
       [[7, 'ERR_INVALID_ARGUMENT']],
     )
-    assert.deepEqual([host.receivers('reply'), host.disconnected], [[1], [2]])
+    assert.deepEqual(host.receivers('reply'), [1])
+    assert.deepEqual(host.disconnected, [2])
   })
 
   test('the lifeline of a process is watched only if its last connection ends without a goodbye', () => {
@@ -228,7 +231,8 @@ describe('routing', () => {
     assert.deepEqual(replicas().at(-1)?.overrides, { role: 'db' })
     host.crash.memory.saveKeys([new Uint8Array(16)])
     host.pass(1_000)
-    assert.deepEqual([replicas().length, replicas().at(-1)?.memory], [4, host.crash.buffer.slice()])
+    assert.equal(replicas().length, 4)
+    assert.deepEqual(replicas().at(-1)?.memory, host.crash.buffer.slice())
   })
 })
 
@@ -343,9 +347,11 @@ describe('after a take-over', () => {
     const host = takeOver(2)
     host.command(HOST_ID, setTags({ draining: 'true' }))
     const replies = host.command(HOST_ID, LEAVE)
-    assert.deepEqual([host.asked, replies], [[], []])
+    assert.deepEqual(host.asked, [])
+    assert.deepEqual(replies, [])
     host.hello(1, { isReturning: true })
-    assert.deepEqual([host.count('leave'), replies.length], [0, 1])
+    assert.equal(host.count('leave'), 0)
+    assert.equal(replies.length, 1)
   })
 })
 
@@ -364,7 +370,8 @@ describe('leave', () => {
       [1, 2].map((id) => host.got(id, 'reply')[0].reply),
       [left, left],
     )
-    assert.deepEqual([host.command(HOST_ID, LEAVE), host.count('leave')], [[left], 1])
+    assert.deepEqual(host.command(HOST_ID, LEAVE), [left])
+    assert.equal(host.count('leave'), 1)
     assert.deepEqual(host.published, [{ http: '1,2' }, { http: '2' }])
   })
 
@@ -415,13 +422,15 @@ describe('links', () => {
       [6, 1],
       [9, undefined],
     ])
-    assert.deepEqual([host.crashed, host.lifelines.has(6)], [[8], false])
+    assert.deepEqual(host.crashed, [8])
+    assert.equal(host.lifelines.has(6), false)
   })
 
   test('a new member does not report the crashes of an earlier one', () => {
     const host = new LoneHost({ others: [7] })
     host.lifelines.get(7)?.('crashed')
-    assert.deepEqual([listed(host), host.crashed], [[], []])
+    assert.deepEqual(listed(host), [])
+    assert.deepEqual(host.crashed, [])
   })
 
   test('a process stays listed if its connection ends without a goodbye or a leave', () => {
@@ -438,7 +447,8 @@ describe('links', () => {
     host.lifelines.get(13)?.('closed')
     host.lifelines.get(14)?.('missing')
     host.lifelines.get(15)?.('missing')
-    assert.deepEqual([listed(host), host.crashed], [[], [14]])
+    assert.deepEqual(listed(host), [])
+    assert.deepEqual(host.crashed, [14])
   })
 
   const accepted = (stream: number) =>
@@ -476,7 +486,8 @@ describe('links', () => {
     for (let i = 0; i < 1_030; i++)
       host.command(1, { type: 'set-tags', tags: {}, operator: { set: {}, remove: [`t${i}`] } })
     const hidden = Object.keys(host.got(1, 'replica').at(-1)?.replica.overrides ?? {})
-    assert.deepEqual([hidden.length, hidden[0]], [1_024, 't6'])
+    assert.equal(hidden.length, 1_024)
+    assert.equal(hidden[0], 't6')
   })
 
   test('the messages of a process reach the relay until the member closes', () => {

@@ -60,7 +60,8 @@ test('the socket exists from the start of the detector until the member closes',
   const socket = connect(helloOf(), { type: 'beat' })
   await served.ask({ type: 'leave' })
   await served.close()
-  assert.deepEqual([existsSync(path), socket.destroyed], [false, true])
+  assert.equal(existsSync(path), false)
+  assert.equal(socket.destroyed, true)
   assert.deepEqual(calls, ['restore', 'gossip', 'detector', 'attach', 'flush-deliveries', 'close'])
   const kinds = socket.messages.map(
     (message) => Reflect.get(message, 'type') ?? Reflect.get(message, 'state'),
@@ -100,6 +101,8 @@ test('a process that does not read is disconnected at 64 MiB', async (t) => {
   const socket = connect(helloOf())
   socket.isStuck = true
   const mail = { type: 'mirror', seq: 1, through: 1, bytes: new Uint8Array(33 * 1024 * 1024) } as const
-  assert.deepEqual([host.route(mail, 1), socket.destroyed], [true, false])
-  assert.deepEqual([host.route(mail, 1), socket.destroyed], [true, true])
+  assert.equal(host.route(mail, 1), true)
+  assert.equal(socket.destroyed, false)
+  assert.equal(host.route(mail, 1), true)
+  assert.equal(socket.destroyed, true)
 })
