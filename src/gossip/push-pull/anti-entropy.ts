@@ -103,7 +103,7 @@ export class AntiEntropy {
     this.#joinedAt = this.#context.clock.now
   }
 
-  /** A member is new, or has returned. */
+  /** A member is new, has returned, or has restarted. */
   onArrival(): void {
     const { clock, broadcasts, lateness } = this.#context
     if (this.#interval === 0) return

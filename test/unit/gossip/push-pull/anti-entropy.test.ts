@@ -1,7 +1,7 @@
 /** The periodic push/pull notices that TCP fails to members that are alive. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { alive, dead, LoneGossip } from '../../../support/actors/gossip-alone.ts'
+import { alive, dead, joinIntent, LoneGossip } from '../../../support/actors/gossip-alone.ts'
 
 const WARNING = /cannot exchange state with 127\.0\.0\.2:8001, though it is alive: .*TCP/
 const FAILING = 'paths.without-tcp'
@@ -69,4 +69,14 @@ test('postpones a fourth catch-up until a period after the first', () => {
   }
   assert.deepEqual([1, 2, 3, 4].map(dialsAfterPause), [1, 1, 1, 0])
   assert.equal(dialsWithin(58_000), 2, 'the periodic push/pull, and the catch-up')
+})
+
+test('starts a push/pull if a member restarts just after this node has joined', () => {
+  const lone = new LoneGossip({ pushPullInterval: 3_600_000 })
+  lone.receive(alive({ incarnation: 3, name: 'peer' }), joinIntent('peer', 5))
+  lone.advance(60_000)
+  lone.gossip.antiEntropy.onJoined()
+  lone.receive(alive({ incarnation: 4, name: 'peer' }), joinIntent('peer', 9))
+  lone.advance(1_000)
+  assert.equal(lone.dialled.length, 1)
 })
