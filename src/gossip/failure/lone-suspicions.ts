@@ -37,7 +37,7 @@ export class LoneSuspicions implements TimedPart {
     this.#askedAt = clock.now
     // During a burst of changes, or while this process is short of CPU, refutations are probably
     // just slow: do not ask.
-    if (broadcasts.churn.isBurst || lateness.slackMs > 0) return
+    if (broadcasts.churn.isBurst || (lateness.slackMs > 0 && broadcasts.churn.hasManySuspects)) return
     const rows = this.#suspicions.unconfirmedOf(self.key, this.#waitMs, clock.now)
     for (const row of rows.slice(0, MAX_REQUESTS_PER_ROUND)) {
       // A suspicion that came from a push/pull is not gossiped, so the suspect must be told directly.

@@ -33,3 +33,13 @@ test('asks about its own suspects every two intervals, until they are confirmed'
 test('asks about eight suspects at a time', () => {
   assert.deepEqual(askedWithin(accuserOf(12), 2_100), ROWS.slice(0, 8))
 })
+
+for (const [suspects, asked] of [
+  [2, [1, 2]],
+  [12, []],
+] as const)
+  test(`asks about ${asked.length} of ${suspects} suspects after its own timers ran late`, () => {
+    const lone = accuserOf(suspects)
+    lone.wakeLate(1_000)
+    assert.deepEqual(askedWithin(lone, 2_100), asked)
+  })
