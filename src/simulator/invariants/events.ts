@@ -61,7 +61,8 @@ const EVENTS: Partial<Record<Transition['kind'], number>> = {
 /** Checks the transitions of one process. */
 export class EventInvariants {
   readonly #seen = new Map<string, Seen>()
-  readonly #events = new Set<string>()
+  /** The senders of the events and queries so far, by their content. */
+  readonly #events = new Map<string, string[]>()
   /** Members that a roll call has failed, and how many of their returns are still to be seen. */
   readonly #localVerdicts = new Map<string, number>()
   /** Milliseconds after which memberlist can forget a dead member and its incarnation. */
@@ -87,11 +88,13 @@ export class EventInvariants {
   }
 
   #verifyOnce(transition: Transition): void {
-    const { kind, name, detail } = transition
+    const { kind, name, detail, source = '' } = transition
     const what = `${kind} ${name} ${detail}`
-    if (this.#events.has(what))
+    const sources = this.#events.get(what) ?? []
+    // Two members can send equal events at one Lamport time. An event without a sender may be either.
+    if (sources.some((other) => other === source || other === '' || source === ''))
       throw broken(`a ${kind === 'user' ? 'user event' : 'query'} reaches a host at most once`, transition)
-    this.#events.add(what)
+    this.#events.set(what, [...sources, source])
   }
 
   #verifyMember(transition: Transition): void {

@@ -4,6 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { simulate } from 'folkmoot/simulator'
 import { restingPool } from '../../support/simulated/pool.ts'
 import { type Burst, ON_BAD_NETWORK, playBurst, WHOLE } from './event-bursts.ts'
 
@@ -95,4 +96,15 @@ test('learns from probes of a last event that gossip has not brought', () => {
   assert.ok(!hasHeard())
   world.run(5_000)
   assert.ok(hasHeard())
+})
+
+test('delivers equal events that two members send at one Lamport time', async (t) => {
+  const sim = await simulate({ nodes: 3 })
+  t.after(() => sim.end())
+  const [a, b, receiver] = sim.nodes
+  let received = 0
+  receiver.cluster.on('user-event', () => void received++)
+  await sim.settled(Promise.all([a, b].map(({ cluster }) => cluster.userEvent('deploy', 'v2'))))
+  await sim.advance('5s')
+  assert.equal(received, 2)
 })
