@@ -20,12 +20,20 @@ export function describe(_name: string, ...rest: [() => void] | [{ skip?: unknow
   else if (!rest[0].skip) rest[1]()
 }
 
+/** Those of the running test. */
+let cleanups: (() => unknown)[] = []
+
+export function after(cleanup: () => unknown): void {
+  cleanups.push(cleanup)
+}
+
 export async function runBody(body: Body): Promise<void> {
-  const cleanups: (() => unknown)[] = []
+  const outer = cleanups
+  cleanups = []
   try {
     await body({
       mock,
-      after: (cleanup: () => unknown) => cleanups.push(cleanup),
+      after,
       diagnostic: () => {},
       test: (_name: string, subtest: Body) => runBody(subtest),
     })
@@ -33,6 +41,7 @@ export async function runBody(body: Body): Promise<void> {
     try {
       for (const cleanup of cleanups) await cleanup()
     } finally {
+      cleanups = outer
       mock.reset()
     }
   }

@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import ts from 'typescript'
+import { exposePrivateFields } from '../support/actors/private-fields.mjs'
 import { checkout, modulePath } from '../support/checkout.ts'
 import type { Replacement } from './hooks.ts'
 
@@ -19,7 +20,7 @@ export function readSource(source: string): string {
 /** Compiles `text` to take the place of the module `source`. */
 export function replacement(source: string, text: string): Replacement {
   const path = modulePath(source)
-  const { outputText } = ts.transpileModule(text, {
+  const { outputText } = ts.transpileModule(exposePrivateFields(source, text), {
     compilerOptions: {
       target: ts.ScriptTarget.ES2023,
       module: ts.ModuleKind.ESNext,

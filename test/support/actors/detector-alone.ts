@@ -6,7 +6,7 @@ import { Detector } from '../../../src/detector/detector.ts'
 import type { Reply } from '../../../src/mail/actor.ts'
 import type { DetectorCommand } from '../../../src/mail/commands.ts'
 import type { ToDetector, ToGossip } from '../../../src/mail/mail.ts'
-import { addMessage, type PeerState } from '../../../src/mail/message-batches.ts'
+import { addMessage, type PeerState, readPeerUpdates } from '../../../src/mail/message-batches.ts'
 import { type ClusterOptions, validateOptions } from '../../../src/options/options.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
 import { Counters } from '../../../src/util/counters.ts'
@@ -23,6 +23,7 @@ import {
 } from '../../../src/wire/messages/pings.ts'
 import { statsIn } from '../stats.ts'
 import { utf8 } from '../text.ts'
+import { checkAfterTest } from './check-after-test.ts'
 import { addPeerUpdate } from './peer-update.ts'
 
 export interface SentMessage {
@@ -47,6 +48,8 @@ export class LoneDetector {
   stalledAt: number | undefined
   backlog = 0
   now = 0
+  /** Their instances, by row. */
+  readonly #livePeers = new Map<number, number>()
 
   constructor(options: ClusterOptions = {}, state: 'begun' | 'unbegun' = 'begun', seed = 7) {
     const settings = validateOptions(
@@ -74,8 +77,16 @@ export class LoneDetector {
       reply: (_id, outcome) => this.answers.push(outcome),
       log: (_, message) => this.logged.push(message),
     })
+    checkAfterTest(this.detector, (milliseconds) => this.#rest(milliseconds))
     if (state === 'unbegun') return
     this.mail({ type: 'begin', self: { name: 'self', ip: '10.0.0.99', port: 7946, bindPort: 7946 } })
+  }
+
+  /** Lets time pass while gossip keeps up, and all peers die. Silent peers would be probed without a pause. */
+  #rest(milliseconds: number): void {
+    this.backlog = 0
+    for (const [row, instance] of this.#livePeers) this.peer(row, 'gone', { instance })
+    this.advance(milliseconds)
   }
 
   /** Hands over broadcasts for piggybacking. */
@@ -86,6 +97,11 @@ export class LoneDetector {
   }
 
   mail(mail: ToDetector): void {
+    if (mail.type === 'peers')
+      readPeerUpdates(mail.bytes, 0, Number.POSITIVE_INFINITY, ({ row, instance, state }) => {
+        if (state === 'alive' || state === 'suspect') this.#livePeers.set(row, instance)
+        else this.#livePeers.delete(row)
+      })
     this.detector.receive(mail, this.now)
   }
 

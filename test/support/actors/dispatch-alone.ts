@@ -38,6 +38,7 @@ import { Writer } from '../../../src/wire/msgpack/writer.ts'
 import { encodeTags } from '../../../src/wire/tags.ts'
 import { statsIn } from '../stats.ts'
 import { textOf, utf8 } from '../text.ts'
+import { checkAfterTest } from './check-after-test.ts'
 import { userEvent } from './user-event.ts'
 
 export interface MemberFields {
@@ -103,6 +104,16 @@ export class LoneDispatch {
       log: (level, text) => this.logged.push(`${level} ${text}`),
     })
     this.members({ name: 'self', tags: options.tags ?? {} })
+    checkAfterTest(this.dispatch, (milliseconds) => this.#rest(milliseconds))
+  }
+
+  /** Lets time pass while the application keeps up, and the disk fails. */
+  #rest(milliseconds: number): void {
+    const outcome = { ok: false, code: 'EIO', message: 'the test has ended' } as const
+    for (const { operationId } of this.operations.splice(0))
+      this.dispatch.receive({ type: 'file', operationId, outcome }, this.now)
+    this.dispatch.receive({ type: 'events-handled', seq: Number.MAX_SAFE_INTEGER }, this.now)
+    this.advance(milliseconds)
   }
 
   members(...members: MemberFields[]): void {

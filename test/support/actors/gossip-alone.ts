@@ -29,6 +29,7 @@ import {
 import { Writer } from '../../../src/wire/msgpack/writer.ts'
 import { statsIn } from '../stats.ts'
 import { textOf, utf8 } from '../text.ts'
+import { checkAfterTest } from './check-after-test.ts'
 
 export const VERSIONS = Uint8Array.of(1, 5, 2, 1, 5, 5)
 /** Those of a Serf agent, or of a member before 0.4. */
@@ -116,6 +117,8 @@ export class LoneGossip {
   /** The weight of the mail that dispatch has not taken yet. */
   dispatchBacklog = 0
   #commands = 0
+  /** The latest check of each row. Tests empty `toDetector` without answering. */
+  readonly #checks = new Map<number, Extract<ToDetector, { type: 'check' }>>()
 
   constructor(options: ClusterOptions = {}, vetoes?: Vetoes, restored?: RestoredState) {
     // Rounds come at ticks alone, so that a test can tell them apart.
@@ -126,7 +129,7 @@ export class LoneGossip {
       fillRandom: fillFrom(new SeededRandom(2)),
       stopwatch: () => this.now,
       wallClock: () => this.now + this.suspendedMs,
-      detector: { send: (mail) => this.toDetector.push(mail), backlog: () => 0 },
+      detector: { send: (mail) => this.#sendToDetector(mail), backlog: () => 0 },
       dispatch: { send: (mail) => this.toDispatch.push(mail), backlog: () => this.dispatchBacklog },
       dial: (stream, ip, port) => this.dialled.push({ stream, ip, port }),
       write: (stream, bytes) => this.written.set(stream, [...(this.written.get(stream) ?? []), bytes]),
@@ -141,6 +144,29 @@ export class LoneGossip {
     const self = { name: 'self', ip: '127.0.0.1', port: 7946, bindPort: 7946 }
     this.gossip.receive({ type: 'begin', self, ...(restored && { restored }) }, 0)
     this.advance(0)
+    checkAfterTest(this.gossip, (milliseconds) => this.#rest(milliseconds))
+  }
+
+  #sendToDetector(mail: ToDetector): void {
+    this.toDetector.push(mail)
+    if (mail.type === 'check') this.#checks.set(mail.row, mail)
+  }
+
+  /** Lets time pass while dispatch keeps up, and no member or name server responds. */
+  #rest(milliseconds: number): void {
+    this.now = Math.max(this.now, this.gossip.context.clock.now)
+    this.dispatchBacklog = 0
+    const checks = [...this.#checks.values()]
+    this.#checks.clear()
+    this.answerChecks('silent', checks)
+    for (const { row, instance } of checks) {
+      const incarnation = this.gossip.context.members.incarnation.get(row)
+      this.gossip.receive({ type: 'probe-failed', row, instance, incarnation }, this.now)
+    }
+    this.advance(milliseconds)
+    for (const { lookup } of this.lookups.splice(0))
+      this.gossip.receive({ type: 'resolved', lookup, addresses: [], error: 'ENOTFOUND' }, this.now)
+    this.answerPings()
   }
 
   /**

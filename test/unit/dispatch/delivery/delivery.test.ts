@@ -17,6 +17,7 @@ import {
 } from '../../../../src/mail/event-records.ts'
 import type { EventDelivery, MirrorUpdate } from '../../../../src/mail/mail.ts'
 import { ByteBuffer } from '../../../../src/util/byte-buffer.ts'
+import { checkAfterTest } from '../../../support/actors/check-after-test.ts'
 import { userEvent } from '../../../support/actors/user-event.ts'
 import fc from '../../../support/fast-check.ts'
 import { utf8 } from '../../../support/text.ts'
@@ -67,7 +68,12 @@ function delivery(): { delivery: Delivery; news: EventDelivery[]; mirror: Mirror
     if (one.type === 'events') news.push(one)
     else mirror.push(one)
   }
-  return { delivery: new Delivery(send), news, mirror }
+  const delivery = new Delivery(send)
+  checkAfterTest(delivery, () => {
+    delivery.acknowledge(Number.MAX_SAFE_INTEGER)
+    delivery.onMirrorApplied(Number.MAX_SAFE_INTEGER)
+  })
+  return { delivery, news, mirror }
 }
 
 /** A delivery whose application has not handled any of eight deliveries. */

@@ -1,0 +1,26 @@
+/** Runs the check of `leftovers.ts` on the actor of a fixture, when the test that created it has ended. */
+import assert from 'node:assert/strict'
+import { after } from 'node:test'
+import { EMPTIED_BY_OTHERS } from './lasting-state.ts'
+import { findLeftovers } from './leftovers.ts'
+
+/** Longer than every timeout that a test sets. */
+const MAX_REST_MS = 2 * 3_600_000
+/** A test with random inputs creates thousands of fixtures, and only its first ones are checked. */
+const MAX_CHECKS_PER_TEST = 8
+
+let pendingChecks = 0
+
+/** `rest` answers what the actor has asked of its environment, and lets virtual time pass. */
+export function checkAfterTest(actor: object, rest: (milliseconds: number) => void): void {
+  if (pendingChecks >= MAX_CHECKS_PER_TEST) return
+  pendingChecks += 1
+  after(() => {
+    pendingChecks -= 1
+    const leftovers = findLeftovers(new Map([[actor.constructor.name, actor]]), rest, {
+      limitMs: MAX_REST_MS,
+      ignored: EMPTIED_BY_OTHERS,
+    })
+    if (leftovers !== undefined) assert.fail(leftovers)
+  })
+}
