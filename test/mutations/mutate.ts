@@ -4,11 +4,11 @@ import { join } from 'node:path'
 import { checkout } from '../support/checkout.ts'
 import { instrument, type Mutant, mutantsOf } from './mutants.ts'
 import { readSource, replacement } from './replacement.ts'
-import { TestThread, TIMEOUT } from './test-thread.ts'
+import { type TestName, TestThread, TIMEOUT } from './test-thread.ts'
 
 export interface Target {
   source: string
-  /** Test files, or directories with a final slash. Their tests start no thread or process. */
+  /** Test files, or directories with a final slash, the nearest first. Their tests start no thread or process. */
   tests: readonly string[]
   /** The mutants that may survive, by name, each with the reason. */
   accepted?: Readonly<Record<string, string>>
@@ -47,10 +47,15 @@ export function filesOf(path: string, suffix: string): string[] {
     .map((file) => path + file)
 }
 
-/** Runs each test without a mutant, and returns the tests with the fastest first. */
-async function runBaseline(thread: TestThread): Promise<Baseline[]> {
+/** Runs each test of these files without a mutant, and returns the tests with the fastest first. */
+async function runBaseline(
+  thread: TestThread,
+  names: readonly TestName[],
+  files: readonly string[],
+): Promise<Baseline[]> {
   const baselines: Baseline[] = []
-  for (const [test, { file, name }] of (await thread.start()).entries()) {
+  for (const [test, { file, name }] of names.entries()) {
+    if (!files.includes(file)) continue
     const { failure, affected, ms } = await thread.run(test)
     if (failure !== undefined) throw new Error(`${file}: "${name}" fails without a mutant: ${failure}`)
     baselines.push({ test, ms, affected: new Set(affected) })
@@ -78,23 +83,31 @@ async function failureOf(
   return undefined
 }
 
+/** Each path of `tests` runs only for the mutants that have survived the paths before it. */
 export async function runMutants(mutants: readonly Mutant[], tests: Target['tests']): Promise<Result> {
-  const result: Result = { total: mutants.length, survivors: [], endless: [] }
-  if (mutants.length === 0) return result
+  const endless: Mutant[] = []
+  if (mutants.length === 0) return { total: 0, survivors: [], endless }
+  const survivors = new Map(mutants.map((mutant, index) => [index, { ...mutant, isReached: false }]))
+  const groups = tests.map((path) => filesOf(path, '.test.ts'))
   const thread = new TestThread(
-    tests.flatMap((path) => filesOf(path, '.test.ts')),
+    groups.flat(),
     [...instrument(mutants)].map(([source, text]) => replacement(source, text)),
   )
   try {
-    const baselines = await runBaseline(thread)
-    for (const [index, mutant] of mutants.entries()) {
-      // The other tests take the same path with and without this mutant.
-      const reaching = baselines.filter(({ affected }) => affected.has(index))
-      const failure = await failureOf(thread, index, reaching)
-      if (failure === undefined) result.survivors.push({ ...mutant, isReached: reaching.length > 0 })
-      if (failure === TIMEOUT) result.endless.push(mutant)
+    const names = await thread.start()
+    for (const files of groups) {
+      if (survivors.size === 0) break
+      const baselines = await runBaseline(thread, names, files)
+      for (const [index, mutant] of survivors) {
+        // The other tests take the same path with and without this mutant.
+        const reaching = baselines.filter(({ affected }) => affected.has(index))
+        mutant.isReached ||= reaching.length > 0
+        const failure = await failureOf(thread, index, reaching)
+        if (failure !== undefined) survivors.delete(index)
+        if (failure === TIMEOUT) endless.push(mutant)
+      }
     }
-    return result
+    return { total: mutants.length, survivors: [...survivors.values()], endless }
   } finally {
     await thread.stop()
   }

@@ -1,16 +1,16 @@
 /**
  * `node dist/test/mutations/run.js [PART]...` removes each condition of the targets whose paths
  * contain a part, and prints the share that the unit tests catch and the survivors.
- * With `--seed N [--size N]`, it runs a sample of all kinds of mutants in the files of `SAMPLED`.
+ * With `--sample NAME [--seed N] [--size N]`, it draws a sample of all kinds of mutants, and runs those
+ * whose paths contain a part.
  */
 import { parseArgs } from 'node:util'
-import { mutate, problems, runMutants, summary } from './mutate.ts'
-import { allMutants, report, SAMPLE_SIZE, sample } from './sample.ts'
-import { SAMPLED } from './targets/messaging.ts'
-import { TARGETS } from './targets.ts'
+import { mutate, problems, summary } from './mutate.ts'
+import { allMutants, report, runInAreas, SAMPLE_SIZE, sample } from './sample.ts'
+import { SAMPLES, TARGETS } from './targets.ts'
 
 const { values, positionals: parts } = parseArgs({
-  options: { seed: { type: 'string' }, size: { type: 'string' } },
+  options: { sample: { type: 'string' }, seed: { type: 'string' }, size: { type: 'string' } },
   allowPositionals: true,
 })
 
@@ -18,7 +18,7 @@ function selected<Item extends { source: string }>(items: readonly Item[]): Item
   const found = items.filter(
     ({ source }) => parts.length === 0 || parts.some((part) => source.includes(part)),
   )
-  if (found.length === 0) throw new Error(`no target in test/mutations/targets/ matches ${parts.join(' ')}`)
+  if (found.length === 0) throw new Error(`no target or mutant matches ${parts.join(' ')}`)
   return found
 }
 
@@ -33,13 +33,14 @@ async function runTargets(): Promise<void> {
   }
 }
 
-async function runSample(seed: number, size: number): Promise<void> {
+async function runSample(name: string, seed: number, size: number): Promise<void> {
+  if (!Object.hasOwn(SAMPLES, name)) throw new Error(`--sample must be ${Object.keys(SAMPLES).join(' or ')}`)
   if (!Number.isInteger(seed) || !Number.isInteger(size) || size < 1)
     throw new Error('a sample needs an integer as --seed, and one above 0 as --size')
-  const mutants = selected(allMutants(SAMPLED.sources))
+  const mutants = allMutants(SAMPLES[name])
   console.log(`Seed ${seed}, among ${mutants.length} mutants`)
-  console.log(report(await runMutants(sample(mutants, seed, size), SAMPLED.tests)))
+  console.log(report(await runInAreas(selected(sample(mutants, seed, size)), SAMPLES[name])))
 }
 
-if (values.seed === undefined && values.size === undefined) await runTargets()
-else await runSample(Number(values.seed), Number(values.size ?? SAMPLE_SIZE))
+if (Object.keys(values).length === 0) await runTargets()
+else await runSample(values.sample ?? '', Number(values.seed ?? 1), Number(values.size ?? SAMPLE_SIZE))

@@ -1,14 +1,36 @@
 /** A seeded sample of all mutants of many files. The choice does not depend on what the tests catch. */
 import { createHash } from 'node:crypto'
 import { type Mutant, mutantsOf } from './mutants.ts'
-import { describeSurvivor, filesOf, type Result } from './mutate.ts'
+import { describeSurvivor, filesOf, type Result, runMutants, type Target } from './mutate.ts'
 import { readSource } from './replacement.ts'
 
 export const SAMPLE_SIZE = 100
 
-/** `sources` are files, or directories with a final slash. */
-export function allMutants(sources: readonly string[]): Mutant[] {
-  return sources.flatMap((path) => filesOf(path, '.ts')).flatMap((file) => mutantsOf(file, readSource(file)))
+/** Source files that have the same tests. */
+export interface Area extends Pick<Target, 'tests'> {
+  /** Files, or directories with a final slash. */
+  sources: readonly string[]
+}
+
+function sourcesOf({ sources }: Area): string[] {
+  return sources.flatMap((path) => filesOf(path, '.ts'))
+}
+
+export function allMutants(areas: readonly Area[]): Mutant[] {
+  return areas.flatMap(sourcesOf).flatMap((file) => mutantsOf(file, readSource(file)))
+}
+
+/** Runs each mutant with the tests of its area. */
+export async function runInAreas(mutants: readonly Mutant[], areas: readonly Area[]): Promise<Result> {
+  const result: Result = { total: mutants.length, survivors: [], endless: [] }
+  for (const area of areas) {
+    const sources = sourcesOf(area)
+    const own = mutants.filter(({ source }) => sources.includes(source))
+    const { survivors, endless } = await runMutants(own, area.tests)
+    result.survivors.push(...survivors)
+    result.endless.push(...endless)
+  }
+  return result
 }
 
 /**

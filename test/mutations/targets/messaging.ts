@@ -1,8 +1,9 @@
 /** Links, presence and the state of the facade. They have thousands of mutants, so a run takes a sample. */
+import type { Area } from '../sample.ts'
 
 const inSimulator = (...names: string[]): string[] => names.map((name) => `test/simulator/${name}.test.ts`)
 
-export const SAMPLED = {
+export const MESSAGING: Area = {
   sources: [
     'src/links/',
     'src/presence/',
@@ -42,4 +43,4 @@ export const SAMPLED = {
       'waits',
     ),
   ],
-} as const
+}
