@@ -1,7 +1,7 @@
 /**
  * The streams through which this node watches other members. Each is held open by its member's
  * process, which may send a `CLOSE_REASON` before closing it. A stream is keyed by name and source
- * address, so nobody can hold one on behalf of another member.
+ * address, so nobody can hold one on behalf of another member. `tcp-streams.ts` notices their end.
  */
 import { BoundedSet } from '../../util/bounded-map.ts'
 
