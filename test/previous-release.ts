@@ -2,8 +2,9 @@
  * The stage `compatibility`: the examples of the previous release, and its tests that import only the
  * public API, in a copy of that release whose product is replaced by this build.
  */
-import { chmodSync, cpSync, readdirSync, readFileSync, symlinkSync } from 'node:fs'
-import { dirname, join, relative, resolve, sep } from 'node:path'
+import { chmodSync, cpSync, readdirSync, symlinkSync } from 'node:fs'
+import { join } from 'node:path'
+import { productImportsOf } from './product-imports.ts'
 import { isForRelease } from './stages.ts'
 import { checkout } from './support/checkout.ts'
 import { temporaryFolder } from './support/local.ts'
@@ -40,15 +41,6 @@ export const OUTDATED_TESTS = new Map<string, string>(
   OLD_SOCKET_IO_TESTS.map((title) => [title, 'the Socket.IO protocol of 0.4 was removed']),
 )
 
-/** Whether a compiled test, or a helper of it, imports a module of the product by its path. */
-function importsInternals(module: string, dist: string, seen = new Set<string>()): boolean {
-  if (seen.has(module)) return false
-  seen.add(module)
-  if (['src', 'workers'].includes(relative(dist, module).split(sep)[0])) return true
-  const imports = readFileSync(module, 'utf8').matchAll(/^(?:import|export) (?:.* from )?"(\.[^"]+)"/gm)
-  return [...imports].some(([, path]) => importsInternals(resolve(dirname(module), path), dist, seen))
-}
-
 /** The module of each test whose path has one of the parts, by its name in the report. */
 export function previousTests(parts: readonly string[]): Map<string, string> {
   // Not below `dist/`: a build would empty it, and follow the links of an interrupted run.
@@ -64,6 +56,6 @@ export function previousTests(parts: readonly string[]): Map<string, string> {
     .filter((file) => file.endsWith('.test.js') && !isForRelease(file))
     .filter((file) => SUBJECTS.some((start) => file.startsWith(start)))
     .filter((file) => parts.length === 0 || parts.some((part) => file.includes(part)))
-    .filter((file) => !importsInternals(join(dist, 'test', file), dist))
+    .filter((file) => productImportsOf(join(dist, 'test', file), dist).length === 0)
   return new Map(files.sort().map((file) => [`${PREVIOUS_RELEASE}: ${file}`, join(dist, 'test', file)]))
 }

@@ -40,6 +40,14 @@ export const STAGES = {
   ],
   /** What only packaging can break, once for a release: package managers, bundlers, frameworks, a fresh clone. */
   toolchains: ['packaging/'],
+  /** The example programs and the recipes of the guides, once for a release: needs what `processes` needs. */
+  examples: [
+    ...['cache', 'chat', 'endings', 'fastify', 'job', 'rooms', 'run'].map((name) => `examples/${name}.`),
+    'docs/broker-recipes.',
+    'docs/recipes.',
+    'docs/store-recipes.',
+    'socket-io/nest.',
+  ],
   /** Windows and macOS, imitated once for a release: needs Wine, the npm registry and root. */
   platforms: ['platforms/wine.release', 'platforms/one-address.release'],
   /** The tests of the previous release, once for a release: see previous-release.ts. */
@@ -56,6 +64,7 @@ const LONG_RUNNING = [
   'bench/large-clusters',
   'bench/upgraded-cluster',
   'consul/',
+  'stress/',
   'etcd/',
   'postgres/',
   'agent/go-tests-commands',
@@ -65,6 +74,10 @@ const LONG_RUNNING = [
   'serf/brief-absences',
   'share/',
   'simulator/planted-bugs/',
+  'simulator/campaign/',
+  'unit/links/',
+  'unit/gossip/',
+  'packaging/versions',
   'docs/',
   'examples/',
   'cluster/lifecycle/drain-and-signals',

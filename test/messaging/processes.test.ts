@@ -19,6 +19,7 @@ const MAX_GROWTH_MIB = 48
 const RELEASE_BLOCK_MS = 15_000
 
 for (const [encryption, keys] of Object.entries(ENCRYPTIONS)) {
+  if (encryption === 'without keys' && !IS_RELEASE) continue
   describe(encryption, () => {
     test('rejects the pending requests of a killed receiver', async (t) => {
       const caller = await tolerantMember(t, { nodeName: 'caller', ...keys })

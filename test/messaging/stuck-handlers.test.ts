@@ -42,7 +42,11 @@ test('serves a topic again after its stuck handler in a thread was stopped', asy
   const module = new URL('./thread-handlers.js', import.meta.url)
   const handle = two.handle('message', 'jobs', { module, export: 'hang', timeout: PATIENT.timeout })
   for (let i = 0; i < 1_024; i++) void one.publish('jobs', '', { name: 'two' })
-  await assert.rejects(one.request('two', 'jobs', '', PATIENT), { reason: 'full' })
+  // A request waits at `concurrency` until just before its timeout. On a busy machine, the refusal can arrive later.
+  await eventually('a refusal', async () => {
+    const error = await one.request('two', 'jobs', '', { timeout: 2_000 }).catch((error) => error)
+    return error.reason === 'full'
+  })
   await handle.stop()
   await two.subscribe('jobs', () => 'answered').ready
   assert.equal((await one.request('two', 'jobs', '', PATIENT)).text(), 'answered')

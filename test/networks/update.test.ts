@@ -21,7 +21,7 @@ const SPREAD_MS = IS_RELEASE ? 5_000 : 2_000
 /** The released versions in the clusters, oldest first. */
 const VERSIONS: readonly Release[] = IS_RELEASE
   ? ['0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0']
-  : ['0.3.0', '0.5.0', '0.6.0']
+  : ['0.3.0', '0.6.0']
 
 const nameOf = ({ namespace }: Machine) => namespace
 

@@ -1,11 +1,13 @@
 /**
- * The packed package on each supported line of Node.js. The program uses members with each choice of threads,
+ * The packed package on the oldest and the newest line of Node.js, and for a release on each.
+ * The program uses members with each choice of threads,
  * typed events and queries, metrics, a simulation, the command line, and the codec.
  */
 import assert from 'node:assert/strict'
 import { mkdirSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
+import { IS_RELEASE } from '../support/scale.ts'
 import { consumer, folderIn, NODE_LINES, nodeBinary, root, run, withoutRegistry } from './installations.ts'
 
 const skip = await withoutRegistry()
@@ -69,7 +71,7 @@ console.log(decodePacket(encodeTree(ping)).name, process.version)
 `
 
 describe('versions of Node', { concurrency: 1, skip }, () => {
-  for (const version of NODE_LINES) {
+  for (const version of IS_RELEASE ? NODE_LINES : [NODE_LINES[0], ...NODE_LINES.slice(-1)]) {
     test(`runs on Node ${version}`, async (t) => {
       const node = await nodeBinary(version)
       const folder = folderIn(t, await consumer(), { 'program.mjs': PROGRAM })

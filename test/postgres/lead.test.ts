@@ -22,7 +22,7 @@ const JUDGE = `
   CREATE TRIGGER record AFTER UPDATE OF data ON folkmoot_leases FOR EACH ROW EXECUTE FUNCTION record()`
 
 describe('one process leads at a time, whatever fails', { skip: WITHOUT_POSTGRES, concurrency: 2 }, () => {
-  for (const way of ['directly', 'through PgBouncer'])
+  for (const way of IS_RELEASE ? ['directly', 'through PgBouncer'] : ['through PgBouncer'])
     test(way, async (t) => {
       const server = await PostgresServer.start(t)
       const ask = (text: string) => sql(server.url(), text)

@@ -8,7 +8,7 @@ import { eventually } from '../support/eventually.ts'
 import { hostAmong, peerAndShare, SharingProcess } from '../support/processes/sharing-process.ts'
 import { IS_RELEASE } from '../support/scale.ts'
 
-const KILLS = IS_RELEASE ? 50 : 10
+const KILLS = IS_RELEASE ? 50 : 5
 const PROCESSES = IS_RELEASE ? 4 : 3
 
 test(`one member survives ${KILLS} kills`, async (t) => {

@@ -1,4 +1,4 @@
-/** Reloads under load with each process manager, and between builds. `reload.test.ts` has one more. */
+/** Reloads under load with each process manager, and between builds. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { join } from 'node:path'
@@ -60,4 +60,9 @@ test('PM2 reloads from 0.5.0', { skip: withoutPm2 || withoutReleased }, async (t
 test('PM2 reloads to a build with another share protocol', { skip: withoutPm2 }, async (t) => {
   const { entry: to } = installBuild(folderOf(t), 'version', 'protocol')
   await assertReloads(t, { processes: PROCESSES, to }, await withPm2(t, 'cluster', PROCESSES))
+})
+
+test('PM2 reloads four workers from 0.3.0', { skip: withoutPm2 || withoutReleased }, async (t) => {
+  const from = join(releasedFolder('0.3.0'), 'lib', 'index.js')
+  await assertReloads(t, { processes: 4, from, isSeamless: false }, await withPm2(t, 'cluster', 4))
 })

@@ -14,6 +14,7 @@ import {
   SharingProcess,
 } from '../support/processes/sharing-process.ts'
 import { releasedFolder, withoutReleased } from '../support/released.ts'
+import { IS_RELEASE } from '../support/scale.ts'
 
 const KEYS = ['a', 'b'].map((letter) => Buffer.alloc(32, letter).toString('base64'))
 
@@ -57,7 +58,7 @@ test('a process with another protocol waits, and takes the member over from the 
   assert.deepEqual(await aboutMembers(peer), [])
 })
 
-for (const release of ['0.3.0', '0.4.0'] as const)
+for (const release of IS_RELEASE ? (['0.3.0', '0.4.0'] as const) : (['0.4.0'] as const))
   test(`a process waits for those of ${release}, which wait for it in a rollback`, {
     skip: withoutReleased,
   }, async (t) => {

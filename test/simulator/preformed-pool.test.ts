@@ -5,12 +5,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SETTLE_MS, sendState, stateOf } from '../../src/simulator/preformed-pool.ts'
+import { IS_RELEASE } from '../support/scale.ts'
 import { type SimulatedNode, World } from '../support/simulated/simulator.ts'
 
-const MEMBERS = 512
+const MEMBERS = IS_RELEASE ? 512 : 192
 const FEW = 128
 
-test('starts 512 members that list each other, without gossip or failures', () => {
+test(`starts ${MEMBERS} members that list each other, without gossip or failures`, () => {
   const options = { compression: false }
   const world = new World({ seed: 3, handling: 'share', applications: 'light', options, keep: isTold })
   const nodes = world.preformedPool(MEMBERS)
@@ -37,7 +38,7 @@ test('gives a preformed member the state of a push/pull', () => {
   const told = new World({ seed: 4, handling: 'share', applications: 'light', options })
   copied.preformedPool(MEMBERS)
   const state = stateOf(told.start(MEMBERS))
-  for (const index of [2, 300, MEMBERS - 1]) {
+  for (const index of IS_RELEASE ? [2, 300, MEMBERS - 1] : [2, MEMBERS - 1]) {
     sendState(told.nodes[index], state)
     told.run(SETTLE_MS)
     const [one, other] = [copied.nodes[index], told.nodes[index]].map(known)

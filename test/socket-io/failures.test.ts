@@ -73,7 +73,7 @@ test('logs and emits messages-lost beyond the limit of the backlog', async (t) =
   assert.match(String(await bob.call('log')), /socket.io: messages from ann may have been lost/)
 })
 
-for (const kind of ['Folkmoot', 'Redis']) {
+for (const kind of IS_RELEASE ? ['Folkmoot', 'Redis'] : ['Folkmoot']) {
   test(`${kind}: a burst of broadcasts arrives whole`, {
     skip: kind === 'Redis' && withoutRedis,
   }, async (t) => {

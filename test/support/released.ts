@@ -23,10 +23,8 @@ export type Release = keyof typeof RELEASES
 /** The control of the benchmarks and of the stage `compatibility`. */
 export const PREVIOUS_RELEASE = '0.6.0' satisfies Release
 
-/** The releases with requests and published messages. Only the release run covers the oldest. */
-export const LINKED_RELEASES: readonly Release[] = IS_RELEASE
-  ? ['0.4.0', '0.5.0', '0.6.0']
-  : ['0.5.0', '0.6.0']
+/** The releases with requests and published messages. Only the release run covers the older ones. */
+export const LINKED_RELEASES: readonly Release[] = IS_RELEASE ? ['0.4.0', '0.5.0', '0.6.0'] : ['0.6.0']
 
 const here = import.meta.dirname
 

@@ -13,7 +13,7 @@ import {
   HandlerQueueFull,
   HandlerTimeout,
   InvalidArgument,
-} from '../../../src/index.ts'
+} from 'folkmoot'
 import { eventually } from '../../support/eventually.ts'
 import { startMember } from '../../support/members.ts'
 import { THREADS } from '../../support/scale.ts'

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MessageChannel, receiveMessageOnPort } from 'node:worker_threads'
-import { Cluster, PayloadUnreadable, type UserEvent } from '../../../src/index.ts'
+import { Cluster, PayloadUnreadable, type UserEvent } from 'folkmoot'
 
 async function lone(): Promise<Cluster> {
   return Cluster.create({ nodeName: 'one', bind: '127.0.0.1:0', threads: 'none' })

@@ -1,7 +1,7 @@
 /** `cluster.probe()` with processes that live, stand still and end. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Cluster, UnknownMember } from '../../../src/index.ts'
+import { Cluster, UnknownMember } from 'folkmoot'
 import { eventually } from '../../support/eventually.ts'
 import { addressOf } from '../../support/local.ts'
 import { MemberProcess } from '../../support/processes/member-process.ts'

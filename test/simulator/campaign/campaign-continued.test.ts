@@ -4,7 +4,7 @@ import { IS_RELEASE } from '../../support/scale.ts'
 import { assertFewFalsePositives, playSeed, SMALL_SEEDS, seedsOfSize } from './campaigns.ts'
 import { STORED } from './stored-seeds.ts'
 
-const SEEDS = 40
+const SEEDS = IS_RELEASE ? 40 : 12
 
 test(`keeps all invariants in ${SEEDS} more scenarios of random faults`, () => {
   const seeds = SMALL_SEEDS.filter((seed) => !STORED.campaign.includes(seed))

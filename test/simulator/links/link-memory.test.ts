@@ -1,6 +1,6 @@
 /**
  * The memory that links retain at each documented limit, and beyond it: the heap and the buffers
- * after a garbage collection. A release run applies ten times the load.
+ * after a garbage collection. A release run applies ten times the load, and adds the variants.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -30,6 +30,8 @@ type Scene = Awaited<ReturnType<typeof pair>>
 
 interface Limit {
   readonly limitMiB: number
+  /** A wider limit on the same kind of memory as another one. */
+  readonly isVariant?: true
   /** Returns a function that applies as much load as reaches the limit. */
   prepare(scene: Scene): Promise<() => Promise<unknown>>
 }
@@ -76,6 +78,7 @@ const LIMITS: Record<string, Limit> = {
     },
   },
   'small messages queued for one peer, each on another topic': {
+    isVariant: true,
     limitMiB: 64,
     async prepare({ a, b }) {
       b.block()
@@ -95,6 +98,7 @@ const LIMITS: Record<string, Limit> = {
     },
   },
   'messages queued in the process': {
+    isVariant: true,
     limitMiB: 256,
     async prepare({ world, a }) {
       const names = numbers(10)
@@ -109,7 +113,11 @@ const LIMITS: Record<string, Limit> = {
     limitMiB: 128,
     prepare: flood(1, 210_000, 10, 20_000),
   },
-  'running and waiting messages of all senders': { limitMiB: 512, prepare: flood(5, 2_000, 60_000, 10) },
+  'running and waiting messages of all senders': {
+    isVariant: true,
+    limitMiB: 512,
+    prepare: flood(5, 2_000, 60_000, 10),
+  },
   'responses for a peer that does not read': {
     limitMiB: 64,
     async prepare({ world, a, b }) {
@@ -138,6 +146,7 @@ const LIMITS: Record<string, Limit> = {
     },
   },
   '16,384 inbound links, at 8 KiB each': {
+    isVariant: true,
     limitMiB: 128,
     async prepare({ world, a, b }) {
       const open: End[] = []
@@ -157,7 +166,8 @@ const LIMITS: Record<string, Limit> = {
   },
 }
 
-for (const [name, { limitMiB, prepare }] of Object.entries(LIMITS)) {
+for (const [name, { limitMiB, isVariant, prepare }] of Object.entries(LIMITS)) {
+  if (isVariant && !IS_RELEASE) continue
   test(`retains at most twice ${limitMiB} MiB for ${name}`, async (t) => {
     const scene = await pair()
     scene.b.onLost = () => undefined

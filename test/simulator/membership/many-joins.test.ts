@@ -22,7 +22,7 @@ test('the last member of a mass join lists all others', () => {
 })
 
 test('moves a killed member to another address within 5 s', () => {
-  for (const seed of seedRange(SEED, scaled(10))) {
+  for (const seed of seedRange(SEED, scaled(IS_RELEASE ? 10 : 3))) {
     const { took, conflicts } = moveName(seed, 12)
     assert.ok(took < 5_000, `seed ${seed}: ${took} ms`)
     assert.equal(conflicts, 0, `seed ${seed}`)

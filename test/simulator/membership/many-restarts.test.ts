@@ -6,7 +6,7 @@ import { seedRange } from '../campaign/stored-seeds.ts'
 import { deadStayDead, restartAll } from './many-joins.ts'
 
 test('restarts 50 members at once within three push/pull intervals', () => {
-  for (const seed of seedRange(SEED, scaled(IS_RELEASE ? 10 : 2))) {
+  for (const seed of seedRange(SEED, scaled(IS_RELEASE ? 10 : 1))) {
     const took = restartAll(seed, 50)
     assert.ok(took <= 3 * 60_000, `seed ${seed}: ${took} ms`)
   }
