@@ -108,13 +108,7 @@ const BY_REASON: Record<string, string[]> = {
     'Successors.#recent',
   ],
   'The pings of joins and of the latest notice, which are bounded and have no timeout, so that a late ack still counts':
-    [
-      'GossipPings.#pending',
-      'JoinPings.#pending',
-      'PeerNotice.#receivers',
-      'PeerNotice.#seqNos',
-      'DeadlineQueue.#running',
-    ],
+    ['GossipPings.#pending', 'JoinPings.#pending', 'PeerNotice.#receivers', 'PeerNotice.#seqNos'],
   'Memory and results that are kept for reuse': [
     'BroadcastQueue.#bytesSinceCompact',
     'BroadcastQueue.#inTurnAtTick',
@@ -130,7 +124,7 @@ export const LASTING_STATE: ReadonlySet<string> = new Set(Object.values(BY_REASO
 
 /** Each of these tables may keep as many entries as its owners have where these are listed. */
 export const OWNERS_OF_ENTRIES: Readonly<Record<string, readonly string[] | undefined>> = {
-  'Pings.#pending': ['GossipPings.#pending', 'PeerNotice.#seqNos'],
+  'Pings.#pending': ['GossipPings.#pending', 'PeerNotice.#seqNos', 'DeadlineQueue.#running'],
 }
 
 /** These take long to expire. The fixtures wait for that, but it would slow a campaign down. */
