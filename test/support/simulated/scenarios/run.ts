@@ -11,6 +11,8 @@ import type { ClusterOptions } from '../../../../src/options/options.ts'
 import { InvariantBroken } from '../../../../src/simulator/invariants/events.ts'
 import type { SimulatedNode } from '../../../../src/simulator/node/node.ts'
 import { World } from '../../../../src/simulator/world.ts'
+import { SLOW_TO_EXPIRE } from '../../actors/lasting-state.ts'
+import { findLeftovers } from '../../actors/leftovers.ts'
 import { Applications } from './applications.ts'
 import { BOUND_RULES, firstBroken, REST_RULES } from './at-rest.ts'
 import { Episodes } from './episodes.ts'
@@ -153,7 +155,25 @@ class Run {
     this.#checkEvents()
     const detectedIn = this.#checkDetection()
     this.#playEpisodes()
-    return this.#report(healedIn, detectedIn)
+    // The wait for zero is no part of the report, so the hash does not depend on it.
+    const report = this.#report(healedIn, detectedIn)
+    this.#checkZero()
+    return report
+  }
+
+  #checkZero(): void {
+    const world = this.#world
+    const actors = new Map<string, object>()
+    for (const { name, isUp, inside } of world.nodes) {
+      if (!isUp || inside === undefined) continue
+      for (const kind of ['detector', 'gossip', 'dispatch'] as const)
+        actors.set(`the ${kind} of ${name}`, inside[kind])
+    }
+    const leftovers = findLeftovers(actors, (ms) => world.run(ms), {
+      limitMs: this.#bound,
+      ignored: SLOW_TO_EXPIRE,
+    })
+    if (leftovers !== undefined) throw new InvariantBroken('at rest everything returns to zero', leftovers)
   }
 
   #playEpisodes(): void {
