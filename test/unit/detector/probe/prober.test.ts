@@ -342,3 +342,13 @@ for (const [profile, interval, timeout, helpers] of [
     assert.equal(doubting.failed.length, 1)
   })
 }
+
+test('counts a probe as degraded only while the health score is raised', () => {
+  const lone = new LoneDetector()
+  lone.peers(5)
+  const degraded = () => lone.stats()['memberlist.degraded.probe'] ?? 0
+  lone.nextProbe()
+  assert.equal(degraded(), 0)
+  lone.advance(1_500)
+  assert.equal(degraded(), 1)
+})

@@ -402,3 +402,16 @@ test('delivers the newest user events of any window', () => {
     }),
   )
 })
+
+test('delivers 4 MiB of held user events early, and holds later ones again', () => {
+  const pool = new Pool(BOTH)
+  const payload = 'x'.repeat(8_192)
+  pool.event(...Array.from({ length: 512 }, (_, i) => `name-${i}@${i} ${payload}`))
+  assert.notEqual(pool.newlyHeard().length, 0)
+  pool.advance(2_000)
+  pool.newlyHeard()
+  pool.event('deploy@600')
+  pool.event('deploy@601')
+  pool.advance(2_000)
+  assert.deepEqual(pool.newlyHeard(), ['deploy@601'])
+})

@@ -269,3 +269,15 @@ test('forgets the oldest open queries beyond the limit', () => {
     'whatever they said, none is kept for more than an hour',
   )
 })
+
+test('answers a query that an earlier host process received, and only once', () => {
+  const lone = new LoneDispatch()
+  const { lamportTime, id, port } = QUERY
+  const asker = { address: Uint8Array.of(10, 0, 0, 9), port, source: utf8('asker') }
+  const origin = { lamportTime, id, ...asker, relayFactor: 0, timeout: 1_000 }
+  const command = { type: 'respond', lamportTime, queryId: id, payload: utf8('late'), origin } as const
+  assert.equal(lone.command(command)?.ok, true)
+  assert.deepEqual(lone.sent(), ['answer 5:77 self late -> 10.0.0.9:7946'])
+  const again = lone.command(command)
+  assert.equal(again?.ok === false && again.error.code, 'ERR_QUERY_ANSWERED')
+})

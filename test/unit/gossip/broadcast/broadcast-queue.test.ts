@@ -127,3 +127,12 @@ test('frees the blocks of sent messages while others wait for hours', () => {
   const kept = [...blocks].reduce((sum, { byteLength }) => sum + byteLength, 0)
   assert.ok(kept < 2.5 * 2 ** 20, `${kept} bytes for 8,000`)
 })
+
+test('drops an urgent message when it is full and has no other ones', () => {
+  const queue = new BroadcastQueue()
+  const dropped: string[] = []
+  for (const message of ['a', 'bbb', 'cc'])
+    queue.add(utf8(message), -1, 2, () => dropped.push(message), 'first')
+  assert.deepEqual(dropped, ['a'])
+  assert.equal(queue.size, 2)
+})

@@ -112,3 +112,15 @@ test('bounds the bytes of all events to 12 MiB', () => {
   for (let time = 1_000_000; time < 1_009_000; time++) admit(buffer, time, time + 1, event('deploy', payload))
   assert.ok(buffer.stateBytes <= 12 * 2 ** 20)
 })
+
+test('drops the oldest events first when it is too large', () => {
+  const buffer = new SeenEvents(16)
+  const large = event('deploy', 'x'.repeat(2 ** 20))
+  const times = Array.from({ length: 12 }, (_, i) => 100 + i)
+  for (const time of times) admit(buffer, time, time + 1, large)
+  assert.equal(buffer.statusOf(100, 112, large), 'old')
+  assert.deepEqual(
+    times.filter((time) => buffer.statusOf(time, 112, large) === 'seen'),
+    times.slice(1),
+  )
+})

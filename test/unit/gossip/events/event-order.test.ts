@@ -244,3 +244,11 @@ test('reports every event that was dropped while dispatch was behind', () => {
   member.receive(numbered('a', 4))
   assert.deepEqual(member.heard(), ['3 of a lost', '1 of b lost', 'a-4'])
 })
+
+test('does not delay an event from the state of a Serf agent if this member is the only sender', () => {
+  const member = new EventMember()
+  member.send()
+  member.heard()
+  member.merge({ events: [inState(userEvent('of-agent', 50))] })
+  assert.deepEqual(member.heard(), ['of-agent'])
+})

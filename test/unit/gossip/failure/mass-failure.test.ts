@@ -66,3 +66,20 @@ test('lasts for five seconds after three members were failing', () => {
   clock.now += 1
   assert.ok(!massFailure.isOngoing)
 })
+
+test('ends a roll call if the process was suspended for more than three probe intervals', () => {
+  const continuesAfter = (lateMs: number) => {
+    const lone = new LoneGossip({ pushPullInterval: 0, reconnectInterval: 0 })
+    lone.receive(...Array.from({ length: 20 }, (_, i) => alive({ incarnation: 1, name: `m${i}` })))
+    lone.advance(10_000)
+    lone.gossip.receive({ type: 'relays-silent' }, lone.now)
+    lone.advance(0)
+    assert.notEqual(lone.answerMemberPings().length, 0)
+    // The next step is due in a quarter of a probe interval.
+    lone.now += 250 + lateMs
+    lone.advance(2_000)
+    return lone.answerMemberPings().length > 0
+  }
+  assert.equal(continuesAfter(3_000), true)
+  assert.equal(continuesAfter(3_001), false)
+})

@@ -350,3 +350,12 @@ test('ends its own leave early when the only peer has left meanwhile', () => {
   lone.advance(1_000)
   assert.deepEqual(answer(lone, id), { told: 0 })
 })
+
+test('ends its own leave right after two broadcast timeouts and the delay, if the peer is silent', () => {
+  const lone = withPeer({ broadcastTimeout: 450, leavePropagateDelay: 170 })
+  const id = lone.command({ type: 'leave' })
+  lone.advance(2 * 450 + 170 - 1)
+  assert.equal(answer(lone, id), 'nothing yet')
+  lone.advance(1)
+  assert.deepEqual(answer(lone, id), { told: 0 })
+})

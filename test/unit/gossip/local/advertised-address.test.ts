@@ -226,3 +226,13 @@ test('keeps its address while a slow peer has its state, and no longer', () => {
   lone.advance(20_000)
   assert.deepEqual(newAddresses(2), ['fd00::1'])
 })
+
+test('ignores a new address after it has left', () => {
+  const lone = new LoneGossip({ bind: '0.0.0.0:7946' })
+  lone.command({ type: 'leave' })
+  lone.advance(10_000)
+  lone.newEvents()
+  lone.gossip.receive({ type: 'address-changed', ip: '127.0.0.7', goneFor: 600_000, boundIps: [] }, lone.now)
+  assert.deepEqual(lone.newEvents(), [])
+  assert.equal(lone.gossip.context.self.ip, '127.0.0.1')
+})

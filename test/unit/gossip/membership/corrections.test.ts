@@ -188,3 +188,25 @@ test('tells of a death or a leave on request, and not after a suspicion, which S
     assert.deepEqual(lone.sentTo(THIRD), [hex(dead('peer', 100, told))])
   }
 })
+
+test('sends no refutation to an accuser that has been dead for long', () => {
+  const lone = quiet()
+  lone.receive(dead('third', 1, 'peer'))
+  lone.advance(40_000)
+  settle(lone)
+  lone.receive(suspect('peer', 99, 'third'))
+  assert.deepEqual(lone.sentTo(THIRD), [])
+})
+
+test('keeps the suspicion of an unknown member for 30 seconds from its arrival', () => {
+  const isToldAfter = (milliseconds: number) => {
+    const lone = quiet()
+    lone.advance(60_000)
+    lone.receive(suspect('late', 1, 'third'))
+    lone.advance(milliseconds)
+    lone.receive(alive({ incarnation: 1, name: 'late', port: 7_009 }))
+    return lone.sentTo(7_009).includes(hex(suspect('late', 1, 'third')))
+  }
+  assert.equal(isToldAfter(29_000), true)
+  assert.equal(isToldAfter(36_000), false)
+})

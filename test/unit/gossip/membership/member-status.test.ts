@@ -297,3 +297,14 @@ test('rejects setTags() after leave()', () => {
   assert.equal(outcome?.ok, false)
   assert.equal(outcome?.ok === false && outcome.error.code, 'ERR_CLUSTER_LEFT')
 })
+
+test('reaps a failed member of the snapshot when the reconnect timeout has passed since the start', () => {
+  const members = [{ name: 'peer', address: '127.0.0.2:7946', status: 'failed' as const }]
+  const restored = { memberTime: 0, eventTime: 0, queryTime: 0, members }
+  const lone = new LoneGossip({ reconnectTimeout: 60_000, reapInterval: 1_000 }, undefined, restored)
+  lone.advance(59_000)
+  assert.equal(lone.stats().failed, 1)
+  lone.newEvents()
+  lone.advance(3_000)
+  assert.deepEqual(lone.newEvents(), ['reap peer failed'])
+})

@@ -153,3 +153,19 @@ test('pings the owner of a name again if this node was too slow to see a respons
   lone.answerPings(OLD, NEW)
   assert.deepEqual(lone.notices, [`conflict about member pod: 127.0.0.2:${OLD}, 127.0.0.2:${NEW}`])
 })
+
+test('lets the silence of an owner count for two seconds, and only for the address that asked', () => {
+  const movesAtOnce = (claim: Uint8Array, afterMs = 0) => {
+    const lone = withPod()
+    // The claimant still has to exceed the owner's incarnation.
+    lone.receive(moved(5))
+    lone.answerPings()
+    lone.advance(afterMs)
+    lone.receive(claim)
+    return lone.newEvents().includes('update pod alive')
+  }
+  assert.equal(movesAtOnce(moved(6), 2_000), true)
+  assert.equal(movesAtOnce(moved(6), 2_001), false)
+  assert.equal(movesAtOnce(alive({ incarnation: 6, name: 'pod', port: NEW, address: [127, 0, 0, 9] })), false)
+  assert.equal(movesAtOnce(alive({ incarnation: 6, name: 'pod', port: NEW + 1 })), false)
+})

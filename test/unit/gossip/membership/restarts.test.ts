@@ -172,3 +172,9 @@ test('orders processes across the wrap of their generations', () => {
   })
   assert.deepEqual(own, [2 ** 30, 2 ** 31, 3 * 2 ** 30, 0])
 })
+
+test('does not report a process that stays below the newest incarnation of the known one', () => {
+  const known = [stamped(OLD), stamped({ ...OLD, incarnation: 5 }), intent(5, OLD)]
+  assert.deepEqual(reportedAfter([...known, intent(9, NEW)]), [])
+  assert.deepEqual(reportedAfter([...known, stamped({ ...NEW, incarnation: 6 })]), [NEW.id])
+})

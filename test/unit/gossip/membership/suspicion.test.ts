@@ -72,3 +72,27 @@ test('extends a suspicion by a pause of the process, whatever confirmations foll
   for (const accuser of ['b', 'c']) suspicions.confirm(1, accuser)
   assert.deepEqual(dueUntil(suspicions, 1e9), ['32000 1', '52000 2'])
 })
+
+test('ends within the shortest timeout of the first report that it timed out elsewhere', () => {
+  const suspicions = new SuspicionTimers(LAN)
+  suspicions.start(1, 'a', 10, 1_000)
+  suspicions.limit(1, 3_000)
+  suspicions.limit(1, 5_000)
+  assert.deepEqual(dueUntil(suspicions, 1e9), ['5000 1'])
+})
+
+test('gives a suspect that has responded the full timeout again, even if it timed out elsewhere', () => {
+  const suspicions = new SuspicionTimers(LAN)
+  suspicions.start(1, 'a', 10, 0)
+  suspicions.limit(1, 1_000)
+  suspicions.renew(1, 2_000)
+  assert.equal(suspicions.endsAt(1), 26_000)
+  assert.deepEqual(dueUntil(suspicions, 1e9), ['24000 1'])
+})
+
+test('neither limits nor renews a suspicion that does not exist', () => {
+  const suspicions = new SuspicionTimers(LAN)
+  suspicions.limit(1, 0)
+  suspicions.renew(1, 0)
+  assert.deepEqual(dueUntil(suspicions, 1e9), [])
+})

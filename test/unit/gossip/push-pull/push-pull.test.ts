@@ -566,3 +566,31 @@ test('sends a new member its own entry right after the join', () => {
     [],
   )
 })
+
+test('lists a reaped member as alive when it returns, although a peer had it as left', () => {
+  const lone = quiet()
+  lone.receive(alive({ incarnation: 1, name: 'peer' }), dead('peer', 1, 'peer'))
+  lone.command({ type: 'force-leave', name: 'peer', prune: true })
+  assert.ok(lone.newEvents().includes('reap peer left'))
+  ask(lone, pushPull({ entries: [], statuses: [['peer', 20]], left: ['peer'] }))
+  lone.receive(alive({ incarnation: 2, name: 'peer' }))
+  assert.deepEqual(lone.newEvents(), ['join peer alive'])
+})
+
+test('keeps the members of a state in which a status time is malformed, and counts that', () => {
+  const lone = quiet()
+  const state = Buffer.from(pushPull({ entries: [{ name: 'peer' }], statuses: [['peer', 5]] }))
+  const emptyArray = 0x90
+  state[state.lastIndexOf('peer\x05') + 'peer'.length] = emptyArray
+  ask(lone, state)
+  assert.deepEqual(lone.newEvents(), ['join peer alive'])
+  assert.equal(lone.stats()['drop.push-pull-state'], 1)
+})
+
+test('closes the connection of a rejoin when it leaves', () => {
+  const lone = new LoneGossip({ rejoin: { seeds: ['127.0.0.9'] } })
+  const [{ stream }] = lone.dialled
+  assert.equal(lone.closedStreams.length, 0)
+  lone.command({ type: 'leave' })
+  assert.deepEqual(lone.closedStreams, [stream])
+})

@@ -129,3 +129,15 @@ test('matches the members per state in the documentation', () => {
     )
   }
 })
+
+test('warns of a large state even if it compresses well', () => {
+  const { size, logged } = sized()
+  assert.ok(size.fits(30 * MEBIBYTE, MEBIBYTE, 3 * MEBIBYTE, 'compressed or encrypted'))
+  assert.match(logged.join(), /75% of the size that peers accept/)
+})
+
+test('does not derive the room for members from the overhead of a small state', () => {
+  const { size } = sized()
+  assert.ok(size.fits(100, 50, 200, 'compressed or encrypted'))
+  assert.equal(size.roomBeside(0).members, 38 * MEBIBYTE)
+})
