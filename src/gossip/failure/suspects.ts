@@ -475,6 +475,8 @@ export class Suspects implements TimedPart {
   #isReliable(row: number, accuser: number): boolean {
     const { members, clock } = this.#context
     if (members.aliveCount <= MAX_CHECKING_MEMBERS || !this.#isCredible(accuser)) return false
+    // The accuser may have checked another process with this name.
+    if (this.#membership.successors.has(row) || this.#conflicts.isContested(row)) return false
     return this.#membership.suspicions.isEstablished(row, clock.now)
   }
 

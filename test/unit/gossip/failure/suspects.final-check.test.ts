@@ -216,6 +216,14 @@ for (const [who, messages] of [
     assert.deepEqual([hasFailed(lone, `m${unwatched}`), checksOf(lone, unwatched)], [false, 1])
   })
 
+test('checks a dead message whose suspicion had an incarnation that the member has not announced', () => {
+  const { lone, watched, unwatched, timeoutMs } = clusterOf(20)
+  lone.receive(suspect(`m${unwatched}`, 3, 'a'))
+  lone.advance(timeoutMs)
+  lone.receive(dead(`m${unwatched}`, 3, `m${watched}`))
+  assert.equal(hasFailed(lone, `m${unwatched}`), false)
+})
+
 test('checks a dead message that follows its suspicion closely', () => {
   const { lone, watched, unwatched, accuse } = clusterOf(20)
   accuse(unwatched)
