@@ -27,7 +27,7 @@ test('loads only the RPC client for the command members', () => {
   const modules = [...found].map((file) => relative(dist, file).replaceAll('\\', '/'))
   assert.ok(modules.includes('src/agent/rpc/client.js') && modules.includes('src/cli/command.js'))
   const needed =
-    /^(src\/cli|src\/agent\/(rpc|go|agent-api)|src\/util\/(abort-signals|async-queue|durations|fifo|printable)|src\/wire\/(address|msgpack))/
+    /^(src\/cli|src\/agent\/(rpc|go|agent-api)|src\/util\/(abort-signals|async-queue|bytes|durations|error-text|fifo|printable)|src\/wire\/(address|msgpack))/
   assert.deepEqual(
     modules.filter((module) => !needed.test(module)),
     [],
