@@ -35,8 +35,8 @@ export class LoneSuspicions implements TimedPart {
     const { clock, self, broadcasts, lateness } = this.#context
     if (clock.now < this.wakeAt) return
     this.#askedAt = clock.now
-    // During a burst of changes, or while this process is short of CPU, refutations are probably
-    // just slow: do not ask.
+    // During a burst of arrivals, or while this process is short of CPU time and has many suspects,
+    // refutations are probably just slow, and the requests would add to the load.
     if (broadcasts.churn.isBurst || (lateness.slackMs > 0 && broadcasts.churn.hasManySuspects)) return
     const rows = this.#suspicions.unconfirmedOf(self.key, this.#waitMs, clock.now)
     for (const row of rows.slice(0, MAX_REQUESTS_PER_ROUND)) {

@@ -439,7 +439,7 @@ export class Suspects implements TimedPart {
   /**
    * When a large cluster is under stress, a live member can miss the short check of a dead message,
    * and the checks of all members add to the load. So a verdict that may be unchecked or stale counts
-   * only as a confirmed suspicion, whose final check a few members run.
+   * only as a suspicion with the shortest timeout, whose final check a few members run.
    */
   #isOnlySuspicion(row: number, { bytes, fromStart, fromEnd, incarnation, evidenceKind }: Claim): boolean {
     const { members, lateness, broadcasts } = this.#context

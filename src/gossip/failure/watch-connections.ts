@@ -43,7 +43,7 @@ interface Connection {
   readonly stream: number
   readonly watcher: Watcher
   state: 'dialled' | 'pinged' | 'answered' | 'settled'
-  /** The deadline of the current state: a `dialled` connection then fails, and an `answered` one settles. */
+  /** The deadline of the current state: an `answered` connection then settles, and an unanswered one fails. */
   dueAt: number
 }
 
