@@ -183,7 +183,7 @@ export class LargeCluster {
     let hasGossipEnded: boolean
     do {
       await sleep(SAMPLE_INTERVAL_MS)
-      hasGossipEnded = meter.sample()
+      hasGossipEnded = meter.sample(goal.missing() === 0)
     } while (!isHopeless() && Date.now() - from < limitMs && (goal.missing() > 0 || !hasGossipEnded))
     const missing = goal.missing()
     const ms = Math.max(0, (missing === 0 ? goal.reachedAt() : Date.now()) - from)

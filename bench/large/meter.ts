@@ -29,13 +29,15 @@ const STRAY_DATAGRAMS_PER_SECOND = 10
 const QUIET_MS = 2_000
 const MIB = 2 ** 20
 
-/** Counts from its construction until gossip has ended. */
+/** Counts from its construction until the goal of a scenario is reached and gossip has ended. */
 export class GossipMeter {
   readonly #packs: readonly Pack[]
   readonly #idleDatagramsPerMs: number
   readonly #start: Usage
   /** The readings since the cluster became quiet. */
   #readings: Usage[]
+  /** The first reading since the goal was reached. */
+  #atGoal: Usage | undefined
 
   constructor(packs: readonly Pack[]) {
     this.#packs = packs
@@ -46,8 +48,9 @@ export class GossipMeter {
   }
 
   /** Takes a reading, and returns whether gossip has ended. */
-  sample(): boolean {
+  sample(isGoalReached: boolean): boolean {
     const now = this.#read()
+    this.#atGoal = isGoalReached ? (this.#atGoal ?? now) : undefined
     const isQuietSince = ({ ms, datagrams }: Usage) =>
       now.datagrams - datagrams <= this.#idleDatagramsPerMs * Math.max(QUIET_MS, now.ms - ms)
     this.#readings.push(now)
@@ -55,10 +58,15 @@ export class GossipMeter {
     return now.ms - this.#readings[0].ms >= QUIET_MS
   }
 
-  /** Until gossip ended, or until the last reading if it has not. */
+  /**
+   * Until the goal was reached and gossip ended, or else until the last reading. Few datagrams alone
+   * prove nothing: push/pulls need none, and a starved cluster sends fewer than an idle one.
+   */
   usage(): Usage {
     const [first, last] = [this.#readings[0], this.#readings[this.#readings.length - 1]]
-    const end = last.ms - first.ms >= QUIET_MS ? first : last
+    const quiet = last.ms - first.ms >= QUIET_MS ? first : last
+    const atGoal = this.#atGoal ?? last
+    const end = atGoal.ms > quiet.ms ? atGoal : quiet
     const since = (what: keyof Usage) => end[what] - this.#start[what]
     return {
       ms: since('ms'),
