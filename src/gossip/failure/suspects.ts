@@ -1,6 +1,5 @@
 /**
- * Keeps one record for each member that may be dead, and has the detector check it. memberlist
- * declares a member dead without a check, even if the accuser is the one that is cut off.
+ * Keeps one record for each member that may be dead, and has the detector check it.
  *
  *     reason for the check      an ack                         no ack
  *     its suspicion ends        the suspicion begins anew      dead when the suspicion times out
@@ -8,14 +7,10 @@
  *     evidence of an exit       the evidence is dropped        `verdict.ts` decides
  *     `cluster.probe()`         `alive`                        counts as evidence
  *
- * A dead message needs no check if the member has left, if two members saw its process exit, or if
- * it has failed its final check here too. For a member that has just restarted, only the last
- * reason counts, since the other two may refer to its previous process.
- *
  * The final check is the one at the end of a suspicion. In a large cluster, only the accusers and
  * watchers of a suspect run it without delay. The other members wait for their dead message or a
- * refutation, and check only if neither arrives. They also check a dead message that may be stale:
- * see `#isReliable`. Under stress, such a message counts only as a suspicion: see `#isOnlySuspicion`.
+ * refutation, and check only if neither arrives. `dead-message.ts` decides which dead
+ * messages need a check.
  *
  * A member whose own timers run late extends these deadlines: see `util/lateness.ts`.
  */
@@ -31,7 +26,7 @@ import { Throttle } from '../../util/rate-limits.ts'
 import { NEVER } from '../../util/time.ts'
 import { formatIp } from '../../wire/address.ts'
 import { Claim, EVIDENCE, readSuspect } from '../../wire/messages/claim.ts'
-import type { GossipContext } from '../context.ts'
+import { type GossipContext, isUnderStress } from '../context.ts'
 import { hasLinks } from '../events/direct-events.ts'
 import type { Announcer } from '../membership/announcer.ts'
 import type { Membership } from '../membership/membership.ts'
@@ -39,7 +34,8 @@ import type { NameConflicts } from '../membership/name-conflicts.ts'
 import type { PushPull } from '../push-pull/push-pull.ts'
 import type { WatchEnd, WatchedStreams } from '../streams/watched-streams.ts'
 import { chooseRows } from '../table/node-list.ts'
-import { deadOverrules, isActive, NODE_STATE } from '../table/protocol-rules.ts'
+import { isActive, NODE_STATE } from '../table/protocol-rules.ts'
+import { type DeadMessageFacts, treatmentOf } from './dead-message.ts'
 import { LocalVerdicts } from './local-verdicts.ts'
 import { MASS_FAILURE_WINDOW_MS, MassFailure } from './mass-failure.ts'
 import { RefutationRequests } from './refutation-requests.ts'
@@ -230,12 +226,16 @@ export class Suspects implements TimedPart {
   onDeadMessage(claim: Claim, body: Uint8Array): void {
     const { members, clock, settings, broadcasts } = this.#context
     const row = members.find(claim.bytes, claim.nodeStart, claim.nodeEnd)
-    if (this.#isOnlySuspicion(row, claim)) {
+    const accuser = members.find(claim.bytes, claim.fromStart, claim.fromEnd)
+    // `Membership` handles a leave, an outdated message, and one about this node or an unknown member.
+    const isAccusation =
+      this.#isPeer(row) && accuser !== row && claim.incarnation >= members.incarnation.get(row)
+    const treatment = isAccusation ? treatmentOf(this.#factsOf(row, accuser, claim)) : 'apply'
+    if (treatment === 'suspect') {
       this.#membership.applySuspect(claim)
       return this.#membership.suspicions.limit(row, clock.now)
     }
-    if (!this.#needsCheck(row, claim) || !broadcasts.fits(body.length))
-      return this.#membership.applyDead(claim)
+    if (treatment === 'apply' || !broadcasts.fits(body.length)) return this.#membership.applyDead(claim)
     const suspect = this.#open(row)
     if (suspect.report === undefined) {
       suspect.report = { claim: copyOf(body), endsAt: clock.now + settings.probeTimeout }
@@ -436,58 +436,24 @@ export class Suspects implements TimedPart {
 
   // Dead messages
 
-  /**
-   * When a large cluster is under stress, a live member can miss the short check of a dead message,
-   * and the checks of all members add to the load. So a verdict that may be unchecked or stale counts
-   * only as a suspicion with the shortest timeout, whose final check a few members run.
-   */
-  #isOnlySuspicion(row: number, { bytes, fromStart, fromEnd, incarnation, evidenceKind }: Claim): boolean {
-    const { members, lateness, broadcasts } = this.#context
-    const isStressed = lateness.slackMs > 0 || broadcasts.churn.hasManySuspects
-    if (!isStressed || members.aliveCount <= MAX_CHECKING_MEMBERS || !this.#isPeer(row)) return false
-    if (incarnation < members.incarnation.get(row) || evidenceKind !== EVIDENCE.none) return false
-    const accuser = members.find(bytes, fromStart, fromEnd)
-    const isLeaving = accuser === row || members.status[row] === STATUS.leaving
-    return !isLeaving && !this.#isCredible(accuser)
-  }
-
-  #needsCheck(row: number, claim: Claim): boolean {
-    const { bytes, fromStart, fromEnd, incarnation, witnessStart, witnessEnd } = claim
-    const { members, self, clock } = this.#context
-    // An unknown name has row -1, which has no state.
-    if (row === self.row || !deadOverrules(incarnation, members.state[row], members.incarnation.get(row)))
-      return false
-    if (members.hasName(row, bytes, fromStart, fromEnd)) return false
-    // An incarnation that this node has not seen from the member may belong to another process that
-    // claims its name.
-    if (incarnation > members.incarnation.get(row) && members.status[row] !== STATUS.leaving) return true
-    if (!this.#membership.successors.has(row)) {
-      if (members.status[row] === STATUS.leaving) return false
-      // Two members saw the process exit. That suffices, unless another process claims the same name.
-      if (witnessEnd > witnessStart) return this.#conflicts.isContested(row)
-    }
-    const checkEndsAt = this.#find(row)?.finalCheck?.minEndsAt ?? NEVER
-    if (clock.now >= checkEndsAt + this.#checkSlackMs) return false
-    return !this.#isReliable(row, members.find(bytes, fromStart, fromEnd))
-  }
-
-  /** Whether a large cluster can rely on the accuser's own check. */
-  #isReliable(row: number, accuser: number): boolean {
+  #factsOf(row: number, accuser: number, claim: Claim): DeadMessageFacts {
     const { members, clock } = this.#context
-    if (members.aliveCount <= MAX_CHECKING_MEMBERS || !this.#isCredible(accuser)) return false
-    // The accuser may have checked another process with this name.
-    if (this.#membership.successors.has(row) || this.#conflicts.isContested(row)) return false
-    return this.#membership.suspicions.isEstablished(row, clock.now)
-  }
-
-  /**
-   * A Serf agent makes no final check, and the verdict of a member that has failed or just returned
-   * may date from a partition.
-   */
-  #isCredible(accuser: number): boolean {
-    const { members } = this.#context
-    if (members.state[accuser] !== NODE_STATE.alive) return false
-    return hasLinks(members, accuser) && !this.#membership.successors.has(accuser)
+    const { successors, suspicions } = this.#membership
+    const hasWitness = claim.witnessEnd > claim.witnessStart
+    const checkEndsAt = this.#find(row)?.finalCheck?.minEndsAt ?? NEVER
+    return {
+      isUnknownIncarnation: claim.incarnation > members.incarnation.get(row),
+      exit: claim.evidenceKind === EVIDENCE.none ? 'none' : hasWitness ? 'witnessed' : 'seen',
+      isAccuserCredible:
+        members.state[accuser] === NODE_STATE.alive && hasLinks(members, accuser) && !successors.has(accuser),
+      isLeaving: members.status[row] === STATUS.leaving,
+      isNewProcess: successors.has(row),
+      isNameContested: this.#conflicts.isContested(row),
+      isSuspicionEstablished: suspicions.isEstablished(row, clock.now),
+      hasFailedFinalCheck: clock.now >= checkEndsAt + this.#checkSlackMs,
+      isLargeCluster: members.aliveCount > MAX_CHECKING_MEMBERS,
+      isUnderStress: isUnderStress(this.#context),
+    }
   }
 
   #endOf(report: DeathReport): number {

@@ -27,7 +27,7 @@ export const TARGETS: readonly Target[] = [
         'no step is due without a roll call; this narrows the type',
     },
   },
-  ...['verdict', 'watchers'].map((name) => ({
+  ...['dead-message', 'verdict', 'watchers'].map((name) => ({
     source: `${SOURCE}/${name}.ts`,
     tests: [`${TESTS}/${name}.test.ts`],
   })),
