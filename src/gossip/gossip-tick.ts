@@ -14,10 +14,13 @@ import { ByteBuffer } from '../util/byte-buffer.ts'
 import { packetsOf } from './broadcast/broadcasts.ts'
 import { ExtraRounds, type Shares } from './broadcast/extra-rounds.ts'
 import { Receivers } from './broadcast/receivers.ts'
-import type { GossipContext } from './context.ts'
+import { type GossipContext, isUnderStress } from './context.ts'
 import type { GossipEnvironment } from './environment.ts'
 import type { Announcer } from './membership/announcer.ts'
 import { isActive, NODE_STATE } from './table/protocol-rules.ts'
+
+/** A late member skips its ticks for this many intervals, so at most two, while a packet of arrivals fills. */
+const MAX_COLLECTING_INTERVALS = 2.5
 
 export class GossipTicker {
   readonly #context: GossipContext
@@ -26,17 +29,10 @@ export class GossipTicker {
   readonly #announcer: Announcer
   readonly #receivers = new Receivers()
   readonly #extraRounds: ExtraRounds
-  readonly #onGaps: () => void
   #tickAt: number
+  #packetsSentAt = Number.NEGATIVE_INFINITY
 
-  /** `onGaps` is called when arrivals have expired after few sends. */
-  constructor(
-    context: GossipContext,
-    environment: GossipEnvironment,
-    announcer: Announcer,
-    onGaps: () => void,
-  ) {
-    this.#onGaps = onGaps
+  constructor(context: GossipContext, environment: GossipEnvironment, announcer: Announcer) {
     this.#context = context
     this.#environment = environment
     this.#announcer = announcer
@@ -53,9 +49,8 @@ export class GossipTicker {
 
   /** Under stress, the news of other members waits for the ticks. */
   #extraRoundAt(shares: Shares): number {
-    const { lateness, broadcasts } = this.#context
-    const isStressed = lateness.slackMs > 0 || broadcasts.churn.hasManySuspects
-    return isStressed && shares.own === 0 ? Number.POSITIVE_INFINITY : this.#extraRounds.nextAt(shares)
+    const isDeferred = shares.own === 0 && isUnderStress(this.#context)
+    return isDeferred ? Number.POSITIVE_INFINITY : this.#extraRounds.nextAt(shares)
   }
 
   /** Call this at the start of every turn: ticks with nothing to send are skipped. */
@@ -72,12 +67,16 @@ export class GossipTicker {
   }
 
   #tick(): void {
+    const { broadcasts, lateness, clock, settings, counters } = this.#context
     const startedAt = this.#environment.stopwatch()
+    const isLate = lateness.slackMs > 0
+    const maySkip = clock.now < this.#packetsSentAt + MAX_COLLECTING_INTERVALS * settings.gossipInterval
     this.#planNext()
+    if (isLate && maySkip && broadcasts.hasOnlyFewArrivals) return
+    this.#packetsSentAt = clock.now
     this.#sendPackets()
-    const { broadcasts, lateness } = this.#context
-    if (broadcasts.expireArrivals(lateness.slackMs > 0)) this.#onGaps()
-    this.#context.counters.observe('memberlist.gossip', this.#environment.stopwatch() - startedAt)
+    broadcasts.expireArrivals(isLate)
+    counters.observe('memberlist.gossip', this.#environment.stopwatch() - startedAt)
   }
 
   #planNext(): void {

@@ -31,8 +31,8 @@ export class Lateness {
     return 0
   }
 
-  /** The current turn has begun this long after its deadline. */
-  onTurn(delayMs: number): void {
+  /** The current turn has begun, or an ack has arrived, this long after its deadline. */
+  addDelay(delayMs: number): void {
     if (!(delayMs > IGNORED_DELAY_MS)) return
     this.#worstSlackMs = Math.min(this.#maxSlackMs, Math.max(SLACK_FACTOR * delayMs, this.slackMs))
     this.#worstAt = this.#clock.now

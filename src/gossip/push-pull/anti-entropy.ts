@@ -4,7 +4,8 @@
  *
  * When many nodes join or return together, each broadcast misses some of them. memberlist leaves these
  * gaps until the next periodic push/pull. Here an extra one follows when the arrivals have stopped,
- * and is repeated while it brings members. The end of an outage of this node triggers one too.
+ * and is repeated while it brings members. An earlier one would be outdated at once, and would take the
+ * CPU time that the arrivals need. The end of an outage of this node triggers one too.
  *
  * Probes need only UDP, so nothing else detects blocked TCP: the member stays alive, but nobody can
  * join through it and missed events do not arrive. A member that is still alive some time after a
@@ -24,7 +25,7 @@ const EXTRA_PUSH_PULLS = 3
 const MAX_EXTRA_RETRIES = 3
 /** The wait before an extra push/pull: the time that gossip takes, and more where states are large. */
 const MIN_EXTRA_WAIT_MS = 800
-const EXTRA_WAIT_MS_PER_MEMBER = 10
+const EXTRA_WAIT_MS_PER_MEMBER = 4
 /** Arrivals that never stop postpone an extra push/pull by at most this part of the period. */
 const MAX_POSTPONED_PERIODS = 1 / 3
 /** A member that arrives this soon after a join or an extra push/pull is a sign of further gaps. */
@@ -50,9 +51,8 @@ interface Failure {
 export class AntiEntropy {
   readonly #context: GossipContext
   readonly #pushPull: PushPull
-  #joinedAt = Number.NEGATIVE_INFINITY
-  /** When the last extra push/pull has ended; `Infinity` while it runs. */
-  #extraEndedAt = Number.NEGATIVE_INFINITY
+  /** When the last join or extra push/pull has ended; `Infinity` while such a push/pull runs. */
+  #syncedAt = Number.NEGATIVE_INFINITY
   #extras = 0
   #retriesLeft = 0
   #extraAt = Number.POSITIVE_INFINITY
@@ -100,7 +100,7 @@ export class AntiEntropy {
 
   /** This node has joined. Members that do not list it yet send it none of the next joins. */
   onJoined(): void {
-    this.#joinedAt = this.#context.clock.now
+    this.#syncedAt = this.#context.clock.now
   }
 
   /** A member is new, has returned, or has restarted. */
@@ -109,16 +109,8 @@ export class AntiEntropy {
     if (this.#interval === 0) return
     this.#retriesLeft = MAX_EXTRA_RETRIES
     const since = clock.now - GAP_SIGN_WINDOW_MS - lateness.slackMs
-    if (this.#joinedAt > since) {
-      this.#joinedAt = Number.NEGATIVE_INFINITY
-      this.onGaps()
-    } else if (broadcasts.churn.areGapsLikely || this.#extraEndedAt > since)
+    if (broadcasts.churn.areGapsLikely || this.#syncedAt > since)
       this.#planExtra(MAX_POSTPONED_PERIODS * this.#period)
-  }
-
-  /** This node has probably missed arrivals, so it does not wait for their end. */
-  onGaps(): void {
-    if (this.#interval > 0) this.#planExtra(this.#drawExtraWaitMs())
   }
 
   wake(): void {
@@ -233,10 +225,10 @@ export class AntiEntropy {
     this.#extraLatestAt = Number.POSITIVE_INFINITY
     if (this.#extras > 0) this.#planExtra(MIN_EXTRA_WAIT_MS)
     const isRunning = this.#exchange((error) => {
-      this.#extraEndedAt = this.#context.clock.now
-      if (error !== '' && this.#retriesLeft-- > 0) this.onGaps()
+      this.#syncedAt = this.#context.clock.now
+      if (error !== '' && this.#retriesLeft-- > 0) this.#planExtra(this.#drawExtraWaitMs())
     })
-    if (isRunning) this.#extraEndedAt = Number.POSITIVE_INFINITY
+    if (isRunning) this.#syncedAt = Number.POSITIVE_INFINITY
   }
 
   // Simulator

@@ -47,3 +47,17 @@ test('joins 80 members at once on an eighth of a core', async (t) => {
   await t.test('without a failure', () => assert.equal(cluster.failures.length, 0))
   await t.test('with at most 35 connections for each', () => assert.ok(connections <= 35 * 80))
 })
+
+test('joins 100 members at 10 a second on a fifth of a core', async (t) => {
+  const cluster = new CountedCluster(1)
+  cluster.world.limitCpu(0.2)
+  for (let i = 1; i < 100; i++) {
+    cluster.join(1)
+    cluster.world.run(100)
+  }
+  const tookMs = cluster.untilAllList(100, 30_000)
+  const pushPulls = cluster.total('memberlist.tcp.connect')
+  t.diagnostic(`${tookMs} ms, ${pushPulls} push/pulls`)
+  await t.test('with complete lists', () => assert.ok(tookMs <= 30_000))
+  await t.test('with at most four push/pulls for each', () => assert.ok(pushPulls <= 4 * 100))
+})

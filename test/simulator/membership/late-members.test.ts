@@ -38,3 +38,16 @@ test('detects an unreachable member within a minute', (t) => {
   t.diagnostic(`${tookMs} ms`)
   assert.ok(tookMs <= 60_000)
 })
+
+test('fails no probe if it is the only punctual member of a large cluster', (t) => {
+  const cluster = new CountedCluster(40)
+  const [punctual, ...others] = cluster.nodes
+  // The load rises, as it does while members join.
+  for (const turnMs of [400, 700, 1_000, 1_300]) {
+    for (const node of others) node.slow(turnMs)
+    cluster.world.run(15_000)
+  }
+  const failedProbes = cluster.total('probe.failed', [punctual])
+  t.diagnostic(`${failedProbes} of ${cluster.total('probe.started', [punctual])} probes failed`)
+  assert.equal(failedProbes, 0)
+})
