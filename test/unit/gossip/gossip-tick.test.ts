@@ -101,3 +101,41 @@ test('sends a dead member only its own dead message', () => {
     assert.ok(events >= 20, `${events} packets to the living member`)
   }
 })
+
+/** The ticks with packets, of six in which one member after another joins a large cluster. */
+function sendingTicks(lateMs: number, other?: (tick: number) => Uint8Array): number {
+  const lone = new LoneGossip({ profile: 'lan' })
+  const arrive = (i: number) =>
+    lone.receive(alive({ incarnation: 1, name: `peer-${i}`, address: [127, 0, 0, i] }))
+  for (let i = 2; i < 40; i++) arrive(i)
+  lone.advance(30_000)
+  for (let i = 40; i < 60; i++) {
+    arrive(i)
+    lone.advance(200)
+  }
+  lone.wakeLate(lateMs)
+  let ticks = 0
+  for (let tick = -3; tick < 6; tick++) {
+    lone.toDetector.length = 0
+    arrive(70 + tick)
+    if (other !== undefined) lone.receive(other(tick + 3))
+    lone.advance(200)
+    if (tick >= 0 && lone.toDetector.some(({ type }) => type === 'piggyback')) ticks += 1
+  }
+  return ticks
+}
+
+test('forwards the arrivals of a burst at each tick while it is punctual', () => {
+  assert.equal(sendingTicks(0), 6)
+})
+
+test('collects the arrivals of three ticks while it is late', () => {
+  assert.equal(sendingTicks(600), 2)
+})
+
+test('skips no tick while it is late, if other news waits', () => {
+  assert.equal(
+    sendingTicks(600, (tick) => suspect(`peer-${tick + 2}`, 1, 'peer-30')),
+    6,
+  )
+})
