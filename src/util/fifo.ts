@@ -1,7 +1,7 @@
 /** A FIFO queue with an O(1) `shift`, unlike an array. */
 export class Fifo<Item> {
-  #items: Item[] = []
-  /** The index of the oldest item. Consumed items before it are removed in batches. */
+  #items: (Item | undefined)[] = []
+  /** The index of the oldest item. The empty slots before it are removed in batches. */
   #start = 0
 
   get length(): number {
@@ -15,7 +15,9 @@ export class Fifo<Item> {
 
   /** The item at a position below `length`, counted from the oldest. */
   at(index: number): Item {
-    return this.#items[this.#start + index]
+    const item = this.#items[this.#start + index]
+    if (item === undefined) throw new RangeError(`the queue has no item ${index}`)
+    return item
   }
 
   push(item: Item): void {
@@ -27,6 +29,8 @@ export class Fifo<Item> {
     // Most queues hold one item at a time, and keep their array this way.
     if (this.#items.length <= 1) return this.#items.pop()
     const item = this.#items[this.#start]
+    // Otherwise a full queue would keep up to twice its limit in memory.
+    this.#items[this.#start] = undefined
     this.#start += 1
     if (this.#start * 2 >= this.#items.length) {
       this.#items = this.#items.slice(this.#start)
@@ -47,6 +51,9 @@ export class Fifo<Item> {
   }
 
   *[Symbol.iterator](): Iterator<Item> {
-    for (let i = this.#start; i < this.#items.length; i++) yield this.#items[i]
+    for (let i = this.#start; i < this.#items.length; i++) {
+      const item = this.#items[i]
+      if (item !== undefined) yield item
+    }
   }
 }
