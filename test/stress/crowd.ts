@@ -1,9 +1,11 @@
-/** Thousands of members behind one socket, which announces them to one real member and answers its pings. */
+/** Thousands of members behind one socket, which announces them to one real member and answers for the live ones. */
 import type { Socket } from 'node:dgram'
 import { makeCompound } from '../../src/wire/framing/packet.ts'
 import { MESSAGE } from '../../src/wire/message-types.ts'
+import { EVIDENCE, writeSuspect } from '../../src/wire/messages/claim.ts'
+import { Writer } from '../../src/wire/msgpack/writer.ts'
 import { respondingSocket } from '../support/fake-members.ts'
-import { alive, claim, ipv4Bytes, VERSIONS } from '../support/messages.ts'
+import { alive, ipv4Bytes, VERSIONS } from '../support/messages.ts'
 import { utf8 } from '../support/text.ts'
 
 const CLAIMS_PER_PACKET = 15
@@ -14,6 +16,14 @@ interface CrowdMember {
   incarnation: number
 }
 
+/** With so many changes, a dead message without evidence would count only as a suspicion. */
+function witnessedDeath(name: string, incarnation: number): Uint8Array {
+  const writer = new Writer()
+  const evidence = { kind: EVIDENCE.connection, witness: utf8('witness') }
+  writeSuspect(writer.reset(), MESSAGE.dead, { incarnation, name: utf8(name), from: utf8('peer'), evidence })
+  return writer.copy()
+}
+
 export class Crowd {
   readonly members: readonly CrowdMember[]
   readonly #socket: Socket
@@ -21,12 +31,8 @@ export class Crowd {
   readonly #target: string
   #claims: Uint8Array[] = []
 
-  private constructor(size: number, socket: Socket, target: string) {
-    this.members = Array.from({ length: size }, (_, i) => ({
-      name: `member-${i}`,
-      status: 'alive',
-      incarnation: 1,
-    }))
+  private constructor(members: readonly CrowdMember[], socket: Socket, target: string) {
+    this.members = members
     this.#socket = socket
     const { address, port } = socket.address()
     this.#own = { address: ipv4Bytes(address), port }
@@ -35,7 +41,14 @@ export class Crowd {
 
   /** `target` is the `ip:port` of the real member. */
   static async start(size: number, ownIp: string, target: string): Promise<Crowd> {
-    return new Crowd(size, await respondingSocket(ownIp, 0), target)
+    const members = Array.from(
+      { length: size },
+      (_, i): CrowdMember => ({ name: `member-${i}`, status: 'alive', incarnation: 1 }),
+    )
+    const byName = new Map(members.map((member) => [member.name, member]))
+    // Folkmoot does not believe a dead message about a member that answers its ping.
+    const isRunning = (name: string) => byName.get(name)?.status === 'alive'
+    return new Crowd(members, await respondingSocket(ownIp, 0, isRunning), target)
   }
 
   /** A live member fails, and a failed one returns. */
@@ -55,7 +68,7 @@ export class Crowd {
       versions: VERSIONS,
     }
     if (status === 'alive' || !isKnown) this.#claims.push(alive(fields))
-    if (status === 'failed') this.#claims.push(claim(MESSAGE.dead, name, incarnation, 'peer'))
+    if (status === 'failed') this.#claims.push(witnessedDeath(name, incarnation))
     if (this.#claims.length >= CLAIMS_PER_PACKET) this.flush()
   }
 

@@ -281,6 +281,8 @@ export class AgentMember implements PoolMember {
   readonly name: string
   readonly kind: MemberKind
   readonly machine: Machine
+  /** Calls of `userEvent()` that the agent has not answered yet. */
+  pendingEvents = 0
   readonly #options: MemberOptions
   readonly #record: RunRecord
   readonly #lines: string[] = []
@@ -337,8 +339,13 @@ export class AgentMember implements PoolMember {
     return Object.fromEntries((await this.#rpc().call('members')).map(({ name, status }) => [name, status]))
   }
 
-  userEvent(name: string, payload: string): Promise<void> {
-    return this.#rpc().call('event', { name, payload: Buffer.from(payload), coalesce: false })
+  async userEvent(name: string, payload: string): Promise<void> {
+    this.pendingEvents += 1
+    try {
+      await this.#rpc().call('event', { name, payload: Buffer.from(payload), coalesce: false })
+    } finally {
+      this.pendingEvents -= 1
+    }
   }
 
   /** Agents without handlers do not respond, so this counts acknowledgements. */
@@ -366,7 +373,8 @@ export class AgentMember implements PoolMember {
   }
 
   async historyOf(name: string): Promise<string[]> {
-    return this.#lines.filter((line) => line.includes(name))
+    // The line about a refutation names only the accuser.
+    return this.#lines.filter((line) => line.includes(name) || (name === this.name && /Refuting/.test(line)))
   }
 
   async kill(): Promise<void> {
@@ -417,7 +425,12 @@ export class AgentMember implements PoolMember {
     if (ABOUT_MEMBERS.test(line)) this.#lines.push(line)
     if (this.#lines.length > KEPT_LINES) this.#lines.shift()
     const failed = /EventMemberFailed: (\S+)/.exec(line)
-    if (failed !== null) this.#record.failed({ who: failed[1], by: this.name, at: wallClock() })
+    if (failed !== null) {
+      const [, who] = failed
+      const cause = this.#lines.slice(0, -1).findLast((earlier) => earlier.includes(` ${who} `))
+      const isUnconfirmed = cause?.includes('suspect timeout reached (0 peer confirmations)') === true
+      this.#record.failed({ who, by: this.name, at: wallClock(), isUnconfirmed })
+    }
     const received = /Received event: user-event: s-(\d+)/.exec(line)
     if (received !== null) this.#record.hear(life, Number(received[1]))
   }

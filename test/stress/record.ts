@@ -12,6 +12,8 @@ export interface Failure {
   who: string
   by: string
   at: number
+  /** A Serf agent's own suspicion has timed out, and no member had confirmed it. */
+  isUnconfirmed?: boolean
 }
 
 /** What both members knew of a false failure when it was declared. */
@@ -32,6 +34,8 @@ export interface ExpectedFailure {
   by?: ReadonlySet<string>
   from: number
   until: number
+  /** It covers only failures with `isUnconfirmed`. */
+  mustBeUnconfirmed?: true
 }
 
 /** A process that was killed and started again with its files. */
@@ -199,8 +203,13 @@ export function deliveriesTo(listener: string, counts: Uint8Array): { deliveries
   return { deliveries, twice }
 }
 
-function isExpected({ who, by, at }: Failure, expected: readonly ExpectedFailure[]): boolean {
+function isExpected({ who, by, at, isUnconfirmed }: Failure, expected: readonly ExpectedFailure[]): boolean {
   return expected.some(
-    (one) => at >= one.from && at <= one.until && (one.who?.has(who) ?? true) && (one.by?.has(by) ?? true),
+    (one) =>
+      at >= one.from &&
+      at <= one.until &&
+      (one.who?.has(who) ?? true) &&
+      (one.by?.has(by) ?? true) &&
+      (isUnconfirmed || !one.mustBeUnconfirmed),
   )
 }

@@ -119,7 +119,7 @@ export function summaryOf(results: readonly ScenarioResult[]): Result {
           ),
           seed: String(seed),
         })),
-        note: 'Suspicions: begun by Folkmoot; they show that the faults had an effect. Declared failed: rightly or not. Heard by: the share of the members that heard an event. Some scenarios send more events than gossip can carry.',
+        note: 'Suspicions: begun by Folkmoot; they show that the faults had an effect. Declared failed: rightly or not. Heard by: the share of the members that heard an event. Some scenarios send more events than gossip can carry, and some have two separate clusters.',
       },
     ],
     plots: [],

@@ -32,8 +32,8 @@ Without flags, it plays ${DEFAULT_SCENARIOS.join(', ')}, in about five minutes.
   --list            describes the scenarios, and names those that judge memory in long runs
   --only NAME,...   plays these scenarios
   --all             plays all scenarios, in about 40 minutes
-  --for DURATION    how long the faults of each scenario last, such as 60s. Partitions have a fixed
-                    length. The scenario "everything" judges memory from 40m on
+  --for DURATION    how long the faults of each scenario last, such as 60s. It does not apply
+                    to "deployment", "halves" and "rolling"
   --steps N         the number of faults in "messages", and of restarts in "rolling"
   --seed N          the same seed gives the same faults, but machines differ
   --out FOLDER      for the report (default stress-report). It keeps the results of other scenarios
@@ -54,19 +54,23 @@ const flags = usage.flags({
   loopback: { type: 'boolean', default: false },
 })
 const { chosen, duration, steps, fixedSeed } = usage.check(() => ({
-  chosen:
-    flags.only?.split(',').map(scenarioOf) ?? (flags.all ? SCENARIOS : DEFAULT_SCENARIOS.map(scenarioOf)),
+  chosen: [
+    ...new Set(
+      flags.only?.split(',').map(scenarioOf) ?? (flags.all ? SCENARIOS : DEFAULT_SCENARIOS.map(scenarioOf)),
+    ),
+  ],
   duration: flags.for === undefined ? undefined : Number(parseDuration(flags.for) / NANOSECONDS),
   steps: flags.steps === undefined ? undefined : wholeNumber('steps', flags.steps, 1),
   fixedSeed: flags.seed === undefined ? undefined : wholeNumber('seed', flags.seed, 0),
 }))
 
 function list(): void {
-  for (const { name, title, about, needsFirewall, duration } of SCENARIOS) {
+  for (const { name, aliases, title, about, needsFirewall, duration } of SCENARIOS) {
     const facts = [
       `${duration / 1000} s`,
       needsFirewall && 'needs root',
       DEFAULT_SCENARIOS.includes(name) && 'default',
+      aliases && `also named ${aliases.join(', ')}`,
     ]
     const lines = about.match(/\S.{0,95}(?=\s|$)/g) ?? []
     const heading = `${name.padEnd(10)}  ${title} (${facts.filter(Boolean).join(', ')})`
@@ -122,8 +126,8 @@ function save(played: readonly ScenarioResult[], folder: string): void {
   mkdirSync(folder, { recursive: true })
   const file = join(folder, 'played.json')
   const before: ScenarioResult[] = existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')) : []
-  const kept = before.filter(({ name }) => !played.some((one) => one.name === name))
   const order = SCENARIOS.map(({ name }) => name)
+  const kept = before.filter(({ name }) => order.includes(name) && !played.some((one) => one.name === name))
   const all = [...kept, ...played].sort((a, b) => order.indexOf(a.name) - order.indexOf(b.name))
   const results = [summaryOf(all), ...all.map((one) => resultOf(scenarioOf(one.name), one))]
   writeFileSync(file, `${JSON.stringify(all, null, 1)}\n`)

@@ -9,7 +9,7 @@ import { page } from '../support/report/html.ts'
 import { growthOf } from '../support/report/statistics.ts'
 import { type MemorySeries, RunRecord } from './record.ts'
 import { isMet, lineOf, resultOf, rulesOf, scenarioResult, summaryOf } from './report.ts'
-import { SCENARIOS } from './scenarios/index.ts'
+import { SCENARIOS, scenarioOf } from './scenarios/index.ts'
 import {
   flatMemory,
   noError,
@@ -66,6 +66,18 @@ describe('no false failure', () => {
       assert.equal(noFalseFailure(other).verdict, 'not met', `${who} by ${by} at ${at}`)
     }
   })
+
+  for (const [isUnconfirmed, verdict] of [
+    [true, 'met'],
+    [false, 'not met'],
+  ] as const) {
+    test(`is ${verdict} if only unconfirmed failures are expected, and isUnconfirmed is ${isUnconfirmed}`, () => {
+      const record = recorded()
+      record.expectedFailures.push({ from: 10, until: 20, mustBeUnconfirmed: true })
+      record.failed({ who: 'folk-2', by: 'serf-1', at: 15, isUnconfirmed })
+      assert.equal(noFalseFailure(record).verdict, verdict)
+    })
+  }
 
   test('reports false failures at once, and traces a few of them', () => {
     const record = recorded()
@@ -239,4 +251,9 @@ test('gives every scenario a name of one word', () => {
   const names = SCENARIOS.map(({ name }) => name)
   assert.equal(new Set(names).size, names.length)
   for (const name of names) assert.match(name, /^[a-z]+$/)
+})
+
+test('finds a merged scenario by its old name', () => {
+  assert.equal(scenarioOf('pushpull').name, 'storm')
+  assert.equal(scenarioOf('forged').name, 'hostile')
 })

@@ -58,7 +58,7 @@ async function abortCalls(host: Cluster, closedAddress: string): Promise<void> {
 
 export const calls: Scenario = {
   name: 'calls',
-  title: 'Every kind of call, for as long as asked',
+  title: 'An application that makes every kind of call',
   about: `One member sends events and queries, aborts calls and reads its metrics, while guests with and without threads come and go in the same process. Its heap is judged from \`--for ${MIN_JUDGED_MINUTES}m\` on.`,
   machines: 0,
   needsFirewall: false,

@@ -9,7 +9,7 @@ const MAX_RECOVERY_MS = 60_000
 export const chat: Scenario = {
   name: 'chat',
   title: 'A chat through rolling deploys',
-  about: `${CLIENTS} clients of the chat example send messages through a load balancer, while its three instances are replaced again and again.`,
+  about: `${CLIENTS} clients of the chat example send messages through a load balancer, while its three instances are replaced again and again. No client may miss a message, or see one twice.`,
   machines: 0,
   needsFirewall: false,
   duration: 60_000,

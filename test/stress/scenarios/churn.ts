@@ -120,7 +120,7 @@ export const churn: Scenario = {
   name: 'churn',
   title: 'Members come and go, 50 changes a second',
   about:
-    'Three members of Folkmoot and three Serf agents stay. Made-up and real members come and go, and one in eight ends without a leave.',
+    'Three members of Folkmoot and three Serf agents stay. Made-up and real members come and go, and one in eight ends without a leave. Afterwards no member may list one of them as alive.',
   machines: 7,
   needsFirewall: false,
   duration: 30_000,

@@ -12,7 +12,7 @@ export const deployment: Scenario = {
   name: 'deployment',
   title: 'The deployment guide on a container platform',
   about:
-    'docs/examples/server.mjs behind a load balancer, with a caching name server, on IPv4 and on IPv6: all pods start at once, then come a rolling update, a kill, and the reuse of an address by another environment.',
+    'docs/examples/server.mjs behind a load balancer, with a caching name server, on IPv4 and on IPv6: all pods start at once, then come a rolling update, a kill, and the reuse of an address by another environment. Only the kill may fail a request, and the environments must never merge.',
   machines: 2 * MACHINES,
   needsFirewall: true,
   duration: 240_000,

@@ -51,7 +51,7 @@ function sum(numbers: readonly number[]): number {
 export const flood: Scenario = {
   name: 'flood',
   title: 'A flood of user events',
-  about: `${MEMBERS} members of Folkmoot try to send ${EVENTS_PER_SECOND} user events a second together, and await each of them.`,
+  about: `${MEMBERS} members of Folkmoot try to send ${EVENTS_PER_SECOND} user events a second together, and await each of them. Every member must deliver each event once, or report it as lost.`,
   machines: MEMBERS,
   needsFirewall: false,
   duration: 30_000,

@@ -24,6 +24,14 @@ const FORGET_AFTER = 5 * 60_000
  * probes are slower meanwhile.
  */
 const BOUND = 120_000
+const MAX_SUSPICION_MS = 44_000
+/**
+ * A restarted member may be cut off, and TCP then repeats its dials only after seconds. A Serf agent
+ * also waits for a frozen peer, since it dials one at a time.
+ */
+const MAX_REJOIN_DELAY_MS = 5_000
+/** Kills end 15 s before their round, and key rotations 5 s, so a shorter round would lack them. */
+const MIN_ROUND_MS = 20_000
 
 /**
  * The members that are killed and those that are frozen, one of each kind. The others are
@@ -39,9 +47,9 @@ function parts(members: readonly PoolMember[]): { killed: PoolMember[]; frozen: 
 
 export const everything: Scenario = {
   name: 'everything',
-  title: 'All of it at once, for as long as asked',
+  title: 'All faults at once',
   about:
-    'Nine members without keys and four with keys, of both kinds. In rounds of a minute: churn, traffic, loss, flapping links, freezes, kills, slow listeners, malformed and forged packets, and key rotations. Memory is sampled after each round.',
+    'Nine members without keys and four with keys, of both kinds. In rounds of a minute: churn, traffic, loss, flapping links, freezes, kills, slow listeners, malformed and forged packets, and key rotations. Memory is sampled after each round, and judged from `--for 40m` on.',
   machines: 14,
   needsFirewall: true,
   duration: 150_000,
@@ -56,7 +64,7 @@ export const everything: Scenario = {
     const unharmed = pool.members.filter((member) => ![...killed, ...frozen].includes(member))
     const end = pool.end()
     while (performance.now() < end) {
-      const until = Math.min(end, performance.now() + ROUND)
+      const until = performance.now() + Math.max(MIN_ROUND_MS, Math.min(ROUND, end - performance.now()))
       const half = (performance.now() + until) / 2
       const [last] = await Promise.all([
         rotations(sealed, key, until - 5_000),
@@ -65,9 +73,9 @@ export const everything: Scenario = {
         eventsAndQueries(sealed, 5, 1, until),
         pushPulls(pool, { states: 10, joins: 1 }, until, unharmed),
         loss(pool, 15, half),
-        flaps(pool, until),
+        flaps(pool, until, MAX_SUSPICION_MS),
         freezes(pool, frozen, until - 10_000),
-        kills(pool, killed, until - 15_000),
+        kills(pool, killed, until - 15_000, MAX_REJOIN_DELAY_MS),
         attacks(pool, 300, until, [pool.folkmoot[0], pool.folkmoot[1]]),
         forgeries(sealed, 300, until),
         slowListeners(pool, agent, 20, until),

@@ -10,7 +10,7 @@ import { everything } from './everything.ts'
 import { freeze } from './frozen-processes.ts'
 import { keys } from './key-rotation.ts'
 import { crowd } from './large-cluster.ts'
-import { forged, fuzz, hostile } from './malformed-packets.ts'
+import { fuzz, hostile } from './malformed-packets.ts'
 import { flap, halves, lossy, partition } from './network-faults.ts'
 import { container, overload } from './overload.ts'
 import { commands } from './random-commands.ts'
@@ -20,7 +20,7 @@ import { service } from './service.ts'
 import { mix } from './short-mix.ts'
 import { simulated } from './simulated-days.ts'
 import { deaf } from './slow-listeners.ts'
-import { pushPull, storm } from './traffic.ts'
+import { storm } from './traffic.ts'
 
 export const SCENARIOS: readonly Scenario[] = [
   mix,
@@ -28,7 +28,6 @@ export const SCENARIOS: readonly Scenario[] = [
   storm,
   flood,
   quota,
-  pushPull,
   lossy,
   flap,
   partition,
@@ -41,7 +40,6 @@ export const SCENARIOS: readonly Scenario[] = [
   deaf,
   crowd,
   hostile,
-  forged,
   fuzz,
   calls,
   service,
@@ -56,7 +54,7 @@ export const SCENARIOS: readonly Scenario[] = [
 ]
 
 export function scenarioOf(name: string): Scenario {
-  const found = SCENARIOS.find((scenario) => scenario.name === name)
+  const found = SCENARIOS.find((scenario) => scenario.name === name || scenario.aliases?.includes(name))
   if (found !== undefined) return found
   throw new Error(`no scenario ${name}; there are ${SCENARIOS.map((one) => one.name).join(', ')}`)
 }

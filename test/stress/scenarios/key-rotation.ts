@@ -69,7 +69,7 @@ export async function oneKey(pool: StressPool, key: string): Promise<void> {
 export const keys: Scenario = {
   name: 'keys',
   title: 'Keys rotated under load',
-  about: `Three members of Folkmoot and three Serf agents with encryption. ${LOST}% of all datagrams are lost if there is a firewall. Random members rotate the keys while events and queries go on.`,
+  about: `Three members of Folkmoot and three Serf agents with encryption. ${LOST}% of all datagrams are lost if there is a firewall. Random members rotate the keys while events and queries go on. At the end all must hold only the last key.`,
   machines: 6,
   needsFirewall: false,
   duration: 40_000,

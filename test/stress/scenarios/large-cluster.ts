@@ -65,7 +65,7 @@ async function differing(host: HostProcess, crowd: Crowd): Promise<string[]> {
 export const crowd: Scenario = {
   name: 'crowd',
   title: 'A slow listener among 10,000 members',
-  about: `${CHANGES_PER_SECOND} times a second one of ${MEMBERS} made-up members joins or fails. In the middle half of the time a listener takes ${LISTENER_DELAY_MS} ms for each event. Memory is judged from \`--for 4m\` on.`,
+  about: `${CHANGES_PER_SECOND} times a second one of ${MEMBERS} made-up members joins or fails. In the middle half of the time a listener takes ${LISTENER_DELAY_MS} ms for each event. Pings must be answered as fast as without it, and its events must lead to the true member list. Memory is judged from \`--for 4m\` on.`,
   machines: 1,
   needsFirewall: false,
   duration: 40_000,
@@ -93,10 +93,13 @@ export const crowd: Scenario = {
     const received = await host.call('listenSlowly', NAME, 0)
     const [after] = await churn(1 / 4)
     const rate = Math.round(changes / (pool.duration / 1_000))
+    const capacity = Math.round(pool.duration / 2 / LISTENER_DELAY_MS)
     pool.record.check(
-      'the listener is far slower than the changes',
-      `${rate} changes a second; it received ${received} events`,
-      rate > 0.9 * CHANGES_PER_SECOND && received > 0 && received < changes / 100 ? 'met' : 'not met',
+      'the listener is busy, and far slower than the changes',
+      `${rate} changes a second; it received ${received} events, and had time for ${capacity}`,
+      rate > 0.9 * CHANGES_PER_SECOND && received > capacity / 4 && received < changes / 100
+        ? 'met'
+        : 'not met',
     )
     checkAcks(pool, before, slow, after)
     if (pool.duration / 4 >= MIN_JUDGED_MS) {

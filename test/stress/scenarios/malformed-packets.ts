@@ -173,7 +173,7 @@ export async function attacks(
     send(pool, ours, malformed(pool), perSecond, until),
     send(pool, pool.members, suspicion(pool), 2, until),
   ])
-  count(pool, sent, (await dropped(ours)) - before, `; ${suspicions} suspicions of live members`)
+  count(pool, 'malformed', sent, (await dropped(ours)) - before, `; ${suspicions} suspicions of live members`)
 }
 
 /** Sends forged packets to all members of an encrypted cluster. */
@@ -181,12 +181,12 @@ export async function forgeries(pool: StressPool, perSecond: number, until: numb
   const before = await dropped(pool.folkmoot)
   const sent = await send(pool, pool.members, forgery(pool), perSecond, until)
   const share = pool.folkmoot.length / pool.members.length
-  count(pool, Math.round(sent * share), (await dropped(pool.folkmoot)) - before, '')
+  count(pool, 'forged', Math.round(sent * share), (await dropped(pool.folkmoot)) - before, '')
 }
 
-function count(pool: StressPool, sent: number, counted: number, also: string): void {
+function count(pool: StressPool, kind: string, sent: number, counted: number, also: string): void {
   pool.record.check(
-    'malformed packets are counted',
+    `${kind} packets are counted`,
     `${counted} counted of ${sent} sent${also}`,
     sent > 0 && counted >= MIN_COUNTED_RATIO * sent ? 'met' : 'not met',
   )
@@ -194,38 +194,31 @@ function count(pool: StressPool, sent: number, counted: number, also: string): v
 
 export const hostile: Scenario = {
   name: 'hostile',
-  title: 'Malformed packets, no key',
-  about: `Three members of Folkmoot and two Serf agents without encryption. Folkmoot gets ${PACKETS} malformed packets a second and streams of the same, and all get two suspicions a second of live members.`,
-  machines: 5,
+  aliases: ['forged'],
+  title: 'Malformed and forged packets',
+  about: `Two clusters of three members of Folkmoot and two Serf agents get ${PACKETS} bad packets a second each, and some bad streams. The one without a key gets malformed packets, and suspicions of live members. The one with a key gets forged messages, plain or encrypted with another key. Folkmoot must count what it drops, and no member may fail.`,
+  machines: 10,
   needsFirewall: false,
   duration: 30_000,
   async play(pool) {
+    const sealed = pool.beside('k-')
     await pool.start({ folkmoot: 3, serf: 2 })
+    await sealed.start({ folkmoot: 3, serf: 2, key: newKey() })
     const until = pool.end()
-    await Promise.all([attacks(pool, PACKETS, until), pool.sendEvents(10, until, () => pool.members)])
+    await Promise.all([
+      attacks(pool, PACKETS, until),
+      forgeries(sealed, PACKETS, until),
+      pool.sendEvents(20, until, () => [...pool.members, ...sealed.members]),
+    ])
     await pool.recover(BOUND)
-  },
-}
-
-export const forged: Scenario = {
-  name: 'forged',
-  title: 'Forged packets against keys',
-  about: `Three members of Folkmoot and two Serf agents with a key. All get ${PACKETS} packets a second: forged messages about members, plain or encrypted with another key, and mutated recordings.`,
-  machines: 5,
-  needsFirewall: false,
-  duration: 30_000,
-  async play(pool) {
-    await pool.start({ folkmoot: 3, serf: 2, key: newKey() })
-    const until = pool.end()
-    await Promise.all([forgeries(pool, PACKETS, until), pool.sendEvents(10, until, () => pool.members)])
-    await pool.recover(BOUND)
+    await sealed.recover(BOUND)
   },
 }
 
 export const fuzz: Scenario = {
   name: 'fuzz',
   title: 'The inputs of the fuzz tests, at real sockets',
-  about: `One member without a key gets ${FUZZED_PER_SECOND} mutated recordings a second, and one in a hundred as a stream. \`--for 100s\` sends a million.`,
+  about: `One member without a key gets ${FUZZED_PER_SECOND} randomly damaged copies of Serf's packets a second, and one in a hundred as a stream. It must keep answering pings, in bounded memory. \`--for 100s\` sends a million.`,
   machines: 1,
   // Some inputs are valid and name any address, which the member probes. A namespace contains that.
   needsFirewall: true,

@@ -17,7 +17,10 @@ const ALL_LINKS = 4
  * indirect ping.
  */
 const LINKS = 3
-const PARTITION = 60_000
+/** A suspicion without confirmations lasts this long among up to ten members (`memberlist.newSuspicion`). */
+const MAX_SUSPICION_MS = 24_000
+/** In a shorter partition, members may not get to declare each other failed. */
+const MIN_PARTITION_MS = 15_000
 const HALVES = 40_000
 /**
  * Sixteen Serf agents alone took 20.3 s until all were declared failed, and 26.4 s until
@@ -42,9 +45,9 @@ export async function loss(pool: StressPool, share: number, until: number): Prom
 
 /**
  * Breaks links between two members at random, and now and then all links of one. No member may fail
- * because of it. Gives the number of breaks.
+ * because of it, except as in `allowMissedRefutation()`. Gives the number of breaks.
  */
-export async function flaps(pool: StressPool, until: number): Promise<number> {
+export async function flaps(pool: StressPool, until: number, maxSuspicionMs: number): Promise<number> {
   const flapping = async (link: number) => {
     let count = 0
     for (; performance.now() < until; count++) {
@@ -54,12 +57,25 @@ export async function flaps(pool: StressPool, until: number): Promise<number> {
       pool.machines.drop(`flap ${link}`, between([one.machine], cut))
       await pool.pause(FLAP.from, isWhole ? FLAP.to / 2 : FLAP.to)
       pool.machines.drop(`flap ${link}`, [])
+      if (isWhole && one.kind === 'serf') allowMissedRefutation(pool, one, maxSuspicionMs)
       await pool.pause(FLAP.from, FLAP.to / 2, until)
     }
     return count
   }
   const counts = await Promise.all(Array.from({ length: LINKS }, (_, link) => flapping(link)))
   return counts.reduce((sum, count) => sum + count, 0)
+}
+
+/**
+ * A Serf agent that was cut off from all members may have missed a refutation. Another agent does
+ * not repeat its refutation, so without a push/pull the suspicion times out unconfirmed. The dead
+ * message is outdated: any member that follows it still counts as wrong.
+ */
+function allowMissedRefutation(pool: StressPool, agent: PoolMember, maxSuspicionMs: number): void {
+  const agents = pool.members.filter(({ kind }) => kind === 'serf')
+  const expected = pool.record.expectFailure(agents.map(nameOf), [agent.name])
+  expected.until = wallClock() + maxSuspicionMs
+  expected.mustBeUnconfirmed = true
 }
 
 /**
@@ -136,38 +152,36 @@ export const lossy: Scenario = {
     const until = pool.end()
     const victim = pool.pick(pool.members)
     const others = pool.members.filter((member) => member !== victim)
-    const from = pool.record.failures.length
     const death = async () => {
       await pool.pause(pool.duration / 6, pool.duration / 6)
       await killAndRestart(pool, victim, Math.max(20_000, pool.duration / 2))
     }
     await Promise.all([loss(pool, 30, until), death(), pool.sendEvents(4, until, () => others)])
-    await pool.recover(20_000)
-    const noticed = new Set(
-      pool.record.failures
-        .slice(from)
-        .filter(({ who }) => who === victim.name)
-        .map(({ by }) => by),
-    )
+    // A recovery forgets the expected failures, so they are counted before it.
+    const noticed = new Set(pool.record.failures.filter(({ who }) => who === victim.name).map(({ by }) => by))
     pool.record.check(
       'all others declare the killed member failed',
       `by ${noticed.size} of ${others.length}`,
       others.every(({ name }) => noticed.has(name)) ? 'met' : 'not met',
     )
+    await pool.recover(20_000)
   },
 }
 
 export const flap: Scenario = {
   name: 'flap',
   title: 'Links that flap',
-  about: `Four members of Folkmoot and four Serf agents. ${LINKS} links at a time are cut for up to three seconds.`,
+  about: `Four members of Folkmoot and four Serf agents. ${LINKS} links at a time are cut for up to three seconds, and sometimes all links of a member. No member may be declared failed, except by a Serf agent that has missed the refutation of another agent.`,
   machines: 8,
   needsFirewall: true,
   duration: 45_000,
   async play(pool) {
     await pool.start({ folkmoot: 4, serf: 4 })
     const until = pool.end()
-    const [count] = await Promise.all([flaps(pool, until), pool.sendEvents(5, until, () => pool.members)])
+    const [count] = await Promise.all([
+      flaps(pool, until, MAX_SUSPICION_MS),
+      pool.sendEvents(5, until, () => pool.members),
+    ])
     await pool.recover(20_000)
     const suspicions = [...pool.record.suspicions.values()].reduce((sum, some) => sum + some, 0)
     pool.record.check(
@@ -180,19 +194,25 @@ export const flap: Scenario = {
 
 export const partition: Scenario = {
   name: 'partition',
-  title: 'A minute of three against seven',
+  title: 'A partition of three against seven',
   about:
-    'Five members of Folkmoot and five Serf agents. Three of them, of both kinds, are cut off for a minute.',
+    'Five members of Folkmoot and five Serf agents. Three of them, of both kinds, are cut off from the others. Members may declare only the other side failed, and all must find each other again afterwards.',
   machines: 10,
   needsFirewall: true,
-  duration: PARTITION,
-  hasFixedDuration: true,
+  duration: 60_000,
   async play(pool) {
     await pool.start({ folkmoot: 5, serf: 5 })
-    const until = performance.now() + PARTITION
+    const length = Math.max(MIN_PARTITION_MS, pool.duration)
+    const until = performance.now() + length
     const events = pool.sendEvents(5, until, () => pool.members)
-    const { healed } = await split(pool, mixed(pool, 3), PARTITION)
+    const { healed } = await split(pool, mixed(pool, 3), length)
     await events
+    const { length: failures } = pool.record.failures
+    pool.record.check(
+      'the partition is noticed',
+      `${failures} failures declared`,
+      failures > 0 ? 'met' : 'not met',
+    )
     await pool.recover(UNEVEN_HEALED_WITHIN)
     healed()
   },
@@ -200,9 +220,9 @@ export const partition: Scenario = {
 
 export const halves: Scenario = {
   name: 'halves',
-  title: 'Forty seconds of eight against eight',
+  title: 'A partition of eight against eight, timed',
   about:
-    'Eight members of Folkmoot and eight Serf agents, half of each on either side. All must declare the other side failed within 22 s, and all must be alive everywhere 29 s after the partition ends.',
+    'Eight members of Folkmoot and eight Serf agents, half of each on either side for 40 s. All must declare the other side failed within 22 s, and all must be alive everywhere 29 s after the partition ends.',
   machines: 16,
   needsFirewall: true,
   duration: HALVES,
@@ -212,9 +232,11 @@ export const halves: Scenario = {
     const here = mixed(pool, 8)
     const { cutAt, healed } = await split(pool, here, HALVES)
     const marked = allFailedAfter(pool, here, cutAt)
+    const measured = marked === undefined ? 'some never were' : `the last after ${Math.round(marked)} ms`
+    pool.record.check('all declare the other side failed', measured, marked === undefined ? 'not met' : 'met')
     pool.record.check(
       `the other side is declared failed within ${FAILED_WITHIN / 1000} s`,
-      marked === undefined ? 'some never were' : `the last after ${Math.round(marked)} ms`,
+      measured,
       marked !== undefined && marked <= FAILED_WITHIN ? 'met' : 'not met',
     )
     await pool.recover(HEALED_WITHIN)

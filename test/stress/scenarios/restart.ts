@@ -62,10 +62,16 @@ async function restartMember(pool: StressPool, victim: PoolMember): Promise<void
   }
 }
 
-export async function kills(pool: StressPool, victims: readonly PoolMember[], until: number): Promise<void> {
+/** `delayMs` is the time for which other faults can keep a restarted member from its peers. */
+export async function kills(
+  pool: StressPool,
+  victims: readonly PoolMember[],
+  until: number,
+  delayMs = 0,
+): Promise<void> {
   while (performance.now() < until) {
     const down = DOWN.from + pool.random.next() * (DOWN.to - DOWN.from)
-    await killAndRestart(pool, pool.pick(victims), down)
+    await killAndRestart(pool, pool.pick(victims), down, { within: BACK_WITHIN + delayMs })
     await pool.pause(BETWEEN.from, BETWEEN.to)
   }
 }
@@ -74,7 +80,7 @@ export const restart: Scenario = {
   name: 'restart',
   title: 'kill -9, and back from the snapshot',
   about:
-    'Three members of Folkmoot and three Serf agents with snapshots. One after the other is killed and starts again without seeds after up to nine seconds.',
+    'Three members of Folkmoot and three Serf agents with snapshots. One after the other is killed and starts again without seeds after up to nine seconds. Its snapshot must bring it back into the cluster within three seconds.',
   machines: 6,
   needsFirewall: false,
   duration: 45_000,

@@ -13,7 +13,7 @@ const RESTART_MS = 15_000
 
 export const mix: Scenario = {
   name: 'mix',
-  title: 'A short mix of all, for the tests',
+  title: 'A few seconds of several faults, as CI plays them',
   about:
     'Four members of Folkmoot, three of them in one thread, and a Serf agent: churn, events, queries, push/pulls and malformed packets. One member is killed and comes back from its snapshot.',
   machines: 3,

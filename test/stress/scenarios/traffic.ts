@@ -22,26 +22,6 @@ export async function eventsAndQueries(
   await Promise.all([pool.sendEvents(events, until, all), pool.sendQueries(queries, until, all)])
 }
 
-export const storm: Scenario = {
-  name: 'storm',
-  title: 'A storm of events and queries',
-  about: `Four members of Folkmoot and four Serf agents send ${EVENTS} user events and ${QUERIES} queries a second, more than gossip with their settings can carry.`,
-  machines: 8,
-  needsFirewall: false,
-  duration: 30_000,
-  async play(pool) {
-    await pool.start({ folkmoot: 4, serf: 4 })
-    await eventsAndQueries(pool, EVENTS, QUERIES, pool.end())
-    await pool.recover(BOUND)
-    const { answers, queriesSent } = pool.record
-    pool.record.check(
-      'queries are answered in the storm',
-      `${answers} answers to ${queriesSent} queries`,
-      answers > queriesSent ? 'met' : 'not met',
-    )
-  },
-}
-
 // Push/pulls
 
 const STATES = 60
@@ -101,10 +81,11 @@ function isAnswered({ address }: PoolMember, state: Uint8Array): Promise<boolean
   })
 }
 
-export const pushPull: Scenario = {
-  name: 'pushpull',
-  title: 'A storm of push/pulls',
-  about: `Strangers ask four members of Folkmoot and four Serf agents for their states ${STATES} times a second. Members join each other ${JOINS} times a second. Events go on.`,
+export const storm: Scenario = {
+  name: 'storm',
+  aliases: ['pushpull'],
+  title: 'A storm of events, queries and state exchanges',
+  about: `Four members of Folkmoot and four Serf agents send ${EVENTS} user events and ${QUERIES} queries a second, more than their gossip can carry. Meanwhile they are asked for their whole state ${STATES} times a second, and join each other ${JOINS} times a second. They must keep answering.`,
   machines: 8,
   needsFirewall: false,
   duration: 30_000,
@@ -112,9 +93,15 @@ export const pushPull: Scenario = {
     await pool.start({ folkmoot: 4, serf: 4 })
     const until = pool.end()
     await Promise.all([
+      eventsAndQueries(pool, EVENTS, QUERIES, until),
       pushPulls(pool, { states: STATES, joins: JOINS }, until),
-      pool.sendEvents(10, until, () => pool.members),
     ])
     await pool.recover(BOUND)
+    const { answers, queriesSent } = pool.record
+    pool.record.check(
+      'queries are answered in the storm',
+      `${answers} answers to ${queriesSent} queries`,
+      answers > queriesSent ? 'met' : 'not met',
+    )
   },
 }

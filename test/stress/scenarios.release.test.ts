@@ -1,0 +1,71 @@
+/**
+ * Plays each scenario of `npm run stress` for a short time, one after another. It takes longer than
+ * a file may outside a release run, so set `RELEASE=true`.
+ */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { withoutNamespaces } from '../support/networks/virtual-network.ts'
+import { withoutSerf } from '../support/processes/serf-agent.ts'
+import { SEED, scaled } from '../support/scale.ts'
+import { networkHere, play } from './play.ts'
+import { isMet, lineOf, rulesOf } from './report.ts'
+import { SCENARIOS } from './scenarios/index.ts'
+
+interface ShortRun {
+  /** Left out if the scenario has a fixed length, or counts steps. */
+  seconds?: number
+  steps?: number
+  /** Rules that measure speed. Other test files run beside this one, so they are only printed. */
+  timedRules?: RegExp
+}
+
+/** Other tests play these: `short-mix.test.ts`, and those in `overload/` and `regressions/`. */
+const PLAYED_ELSEWHERE = ['mix', 'overload', 'container', 'regressions']
+
+/** Each is long enough for its faults to have an effect. Rules about slow leaks need far longer. */
+const SHORT_RUNS: Readonly<Record<string, ShortRun>> = {
+  churn: { seconds: 5 },
+  storm: { seconds: 8 },
+  flood: { seconds: 5 },
+  // These three outlast a suspicion, so that a false failure can occur.
+  quota: { seconds: 10 },
+  loss: { seconds: 15 },
+  freeze: { seconds: 15 },
+  // Few cuts cause a suspicion, and an unconfirmed one lasts 24 s.
+  flap: { seconds: 45 },
+  partition: { seconds: 15 },
+  deployment: {},
+  halves: { timedRules: /within \d+ s/ },
+  restart: { seconds: 10 },
+  keys: { seconds: 8 },
+  commands: { seconds: 10 },
+  // The unread events must first fill the buffers of the kernel.
+  deaf: { seconds: 30 },
+  crowd: { seconds: 12, timedRules: /acks are as fast/ },
+  hostile: { seconds: 8 },
+  fuzz: { seconds: 5 },
+  calls: { seconds: 5 },
+  // One round. `service.test.ts` plays it without the network faults.
+  service: { seconds: 2 },
+  // The tests in `deploy/` play more steps, but not through these two scenarios.
+  messages: { steps: 2 },
+  rolling: { steps: 2 },
+  // One deploy.
+  chat: { seconds: 1 },
+  simulated: { seconds: 10 },
+  everything: { seconds: 20 },
+}
+
+for (const scenario of SCENARIOS.filter(({ name }) => !PLAYED_ELSEWHERE.includes(name))) {
+  const skip = withoutSerf || (scenario.needsFirewall && withoutNamespaces)
+  test(`meets the rules of the scenario ${scenario.name}`, { skip }, async (t) => {
+    assert.ok(scenario.name in SHORT_RUNS, 'a new scenario needs an entry in SHORT_RUNS')
+    const { seconds, steps, timedRules } = SHORT_RUNS[scenario.name]
+    const duration = seconds === undefined ? undefined : scaled(seconds * 1_000)
+    const result = await play(scenario, { seed: SEED, duration, steps, network: networkHere })
+    assert.ok(result !== undefined, 'it needs root, iproute2 and nftables')
+    t.diagnostic(rulesOf(result))
+    const judged = { ...result, verdicts: result.verdicts.filter(({ aim }) => !timedRules?.test(aim)) }
+    assert.ok(isMet([judged]), lineOf(judged))
+  })
+}
