@@ -87,11 +87,16 @@ async function connect(flags: Flags, { env, dial }: CliEnvironment): Promise<Rpc
     return await dial(address, flags.text('rpc-auth', env.SERF_RPC_AUTH ?? ''))
   } catch (error) {
     const message = messageOf(error)
-    const hint = message.endsWith('connection refused')
-      ? `No agent listens at ${address}. Start one with "folkmoot agent", or name another address with -rpc-addr.`
-      : ''
-    throw new UsageError(`Error connecting to Serf agent: ${message}`, { hint })
+    throw new UsageError(`Error connecting to Serf agent: ${message}`, { hint: hintFor(message, address) })
   }
+}
+
+function hintFor(error: string, address: string): string {
+  if (error.endsWith('connection refused'))
+    return `No agent listens at ${address}. Start one with "folkmoot agent", or name another address with -rpc-addr.`
+  if (error === 'client closed')
+    return `${address} did not respond like an agent. -rpc-addr takes the RPC port, 7373 by default, and not the cluster or HTTP port.`
+  return ''
 }
 
 /** Waits for a call to the agent. The message of an error begins with `what`. */
