@@ -29,6 +29,8 @@ export class ChatClient {
   /** Each user who has left its list. */
   readonly wentOffline: string[] = []
   online: string[] = []
+  /** Whether an instance has closed its connection without a hand-over, as it does after 10 s. */
+  wasCutOff = false
   readonly #sockets: Socket[] = []
   readonly #connection: { socket: Socket }
 
@@ -37,6 +39,9 @@ export class ChatClient {
     const open = (): Socket => {
       const socket = io(url, { auth: { user }, forceNew: true, transports: ['websocket'] })
       this.#sockets.push(socket)
+      socket.on('disconnect', (reason) => {
+        this.wasCutOff ||= reason !== 'io server disconnect'
+      })
       socket.on('welcome', ({ instance }) => this.instances.push(instance))
       return socket.on('online', (entries: { user: string }[]) => {
         const users = new Set(entries.map((entry) => entry.user))
@@ -107,9 +112,8 @@ export class ChatRoom {
   }
 
   /** What the clients have noticed, in sums over all of them. */
-  faults() {
-    const sum = (count: (client: ChatClient) => number) =>
-      this.clients.reduce((all, one) => all + count(one), 0)
+  faults(clients: readonly ChatClient[] = this.clients) {
+    const sum = (count: (client: ChatClient) => number) => clients.reduce((all, one) => all + count(one), 0)
     return {
       missed: sum(({ received }) => new Set(this.sent.concat(received)).size - new Set(received).size),
       repeated: sum(({ received }) => received.length - new Set(received).size),

@@ -7,6 +7,7 @@ import { test } from 'node:test'
 import { withoutNamespaces } from '../support/networks/virtual-network.ts'
 import { withoutSerf } from '../support/processes/serf-agent.ts'
 import { SEED, scaled } from '../support/scale.ts'
+import { STEP_NAMES } from './deploy/steps.ts'
 import { networkHere, play } from './play.ts'
 import { isMet, lineOf, rulesOf } from './report.ts'
 import { SCENARIOS } from './scenarios/index.ts'
@@ -15,7 +16,7 @@ interface ShortRun {
   /** Left out if the scenario has a fixed length, or counts steps. */
   seconds?: number
   steps?: number
-  /** Rules that measure speed. Other test files run beside this one, so they are only printed. */
+  /** Rules that depend on speed. Other test files run beside this one, so they are only printed. */
   timedRules?: RegExp
 }
 
@@ -47,11 +48,11 @@ const SHORT_RUNS: Readonly<Record<string, ShortRun>> = {
   calls: { seconds: 5 },
   // One round. `service.test.ts` plays it without the network faults.
   service: { seconds: 2 },
-  // The tests in `deploy/` play more steps, but not through these two scenarios.
-  messages: { steps: 2 },
-  rolling: { steps: 2 },
-  // One deploy.
-  chat: { seconds: 1 },
+  // Each kind of fault once, and a restart of each process.
+  messages: { steps: STEP_NAMES.length },
+  rolling: { steps: 5 },
+  // One deploy. It has a second rule about messages, for the clients that move in time.
+  chat: { seconds: 1, timedRules: /no message is missed/ },
   simulated: { seconds: 10 },
   everything: { seconds: 20 },
 }

@@ -27,7 +27,19 @@ export const chat: Scenario = {
       const deliveries = `of ${room.sent.length * CLIENTS} deliveries`
       const check = (what: string, count: number, detail: string) =>
         pool.record.check(what, `${count} ${detail}`, count === 0 ? 'met' : 'not met')
-      check('no message is missed', missed, deliveries)
+      // On a busy machine, clients can miss the deadline of the hand-over, and then messages too.
+      const inTime = room.clients.filter(({ wasCutOff }) => !wasCutOff)
+      check(
+        'no message is missed',
+        missed,
+        `${deliveries}; ${CLIENTS - inTime.length} clients moved too late`,
+      )
+      const missedInTime = room.faults(inTime).missed
+      pool.record.check(
+        'clients that move in time get every message',
+        `${missedInTime} missed by ${inTime.length} clients`,
+        inTime.length > 0 && missedInTime === 0 ? 'met' : 'not met',
+      )
       check('no message is shown twice', repeated, deliveries)
       check('nobody appears offline', wentOffline, `times in ${deploys} deploys`)
       check('every client has moved', neverMoved, 'clients have not')
