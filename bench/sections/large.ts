@@ -174,7 +174,7 @@ function resultOf(runs: readonly Run[]): SectionResult {
   return {
     title: 'Large clusters',
     method:
-      'Live members on real sockets join a seed in its own process, at a fixed rate or at once. "Complete" is the time until every member has the result, and ">" marks a try that reached its limit. CPU time and traffic are totals of all members until gossip has ended. A member is falsely failed if one that can reach it reports it as failed.',
+      'Live members on real sockets join a seed in its own process, at a fixed rate or at once. "Complete" is the time until every member has the result, and ">" marks a try that reached its limit. CPU time and traffic are totals of all members until then, and until gossip has ended. A member is falsely failed if one that can reach it reports it as failed.',
     tables,
     summary: tables.flatMap(summaryOf),
     plots: [],

@@ -91,7 +91,7 @@ async function measured(context: Context): Promise<Map<number, Runs<Measured>>> 
   for (const size of sizes) {
     context.log(`${formatNumber(size)} members`)
     const runs: Runs<Measured> = { ours: [], theirs: [] }
-    for (let i = 0; i < times; i++) {
+    for (let i = 0; i < (context.tries ?? times); i++) {
       runs.ours.push(await once(await FolkmootProcess.start('joining'), size))
       const serf = await startSerf('joining-serf')
       if (serf !== undefined) runs.theirs.push(await once(serf, size))
