@@ -21,6 +21,8 @@ import type { PushPull } from './push-pull.ts'
 
 /** Of `runSoon`. */
 const EXTRA_PUSH_PULLS = 3
+/** After a burst, the first partner may lack the same member as this node. By the second, few have gaps. */
+const MIN_PUSH_PULLS_AFTER_BURST = 2
 /** A busy member may not respond. Further failures are probably due to a firewall. */
 const MAX_EXTRA_RETRIES = 3
 /** The wait before an extra push/pull: the time that gossip takes, and more where states are large. */
@@ -53,6 +55,7 @@ export class AntiEntropy {
   readonly #pushPull: PushPull
   /** When the last join or extra push/pull has ended; `Infinity` while such a push/pull runs. */
   #syncedAt = Number.NEGATIVE_INFINITY
+  /** The extra push/pulls that follow even if none brings a member. */
   #extras = 0
   #retriesLeft = 0
   #extraAt = Number.POSITIVE_INFINITY
@@ -108,6 +111,7 @@ export class AntiEntropy {
     const { clock, broadcasts, lateness } = this.#context
     if (this.#interval === 0) return
     this.#retriesLeft = MAX_EXTRA_RETRIES
+    if (broadcasts.churn.isBurst) this.#extras = Math.max(this.#extras, MIN_PUSH_PULLS_AFTER_BURST)
     const since = clock.now - GAP_SIGN_WINDOW_MS - lateness.slackMs
     if (broadcasts.churn.areGapsLikely || this.#syncedAt > since)
       this.#planExtra(MAX_POSTPONED_PERIODS * this.#period)
@@ -223,7 +227,7 @@ export class AntiEntropy {
   #exchangeExtra(): void {
     this.#extraAt = Number.POSITIVE_INFINITY
     this.#extraLatestAt = Number.POSITIVE_INFINITY
-    if (this.#extras > 0) this.#planExtra(MIN_EXTRA_WAIT_MS)
+    if (this.#extras > 0) this.#planExtra(MAX_POSTPONED_PERIODS * this.#period)
     const isRunning = this.#exchange((error) => {
       this.#syncedAt = this.#context.clock.now
       if (error !== '' && this.#retriesLeft-- > 0) this.#planExtra(this.#drawExtraWaitMs())

@@ -80,3 +80,15 @@ test('starts a push/pull if a member restarts just after this node has joined', 
   lone.advance(1_000)
   assert.equal(lone.dialled.length, 1)
 })
+
+for (const [arrivals, pushPulls] of [
+  [6, 1],
+  [60, 2],
+])
+  test(`starts ${pushPulls} extra push/pulls after ${arrivals} arrivals, although none brings news`, () => {
+    const lone = new LoneGossip({ pushPullInterval: 3_600_000 })
+    for (let i = 0; i < arrivals; i++)
+      lone.receive(alive({ incarnation: 1, name: `peer-${i}`, address: [127, 0, 1, i + 1] }))
+    lone.advance(3_000)
+    assert.equal(lone.dialled.length, pushPulls)
+  })
