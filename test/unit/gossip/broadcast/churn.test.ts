@@ -81,19 +81,19 @@ for (const [peer, versions, isDropped] of [
     assert.equal(lone.stats().membership_queue <= 8, isDropped)
   })
 
-test('exchanges state once after a burst', () => {
+test('exchanges state twice after a burst', () => {
   const lone = clusterOf(40)
   lone.receive(...arrivalsOf(namesOf('n', 20)))
   lone.advance(5_000)
-  assert.equal(lone.dialled.length, 1)
+  assert.equal(lone.dialled.length, 2)
 })
 
-test('repeats that exchange three times while it fails', () => {
+test('adds three exchanges while they fail', () => {
   const lone = clusterOf(40)
   lone.receive(...arrivalsOf(namesOf('n', 20)))
   lone.dialled.length = 0
   lone.advance(120_000)
-  assert.equal(lone.dialled.length, 4)
+  assert.equal(lone.dialled.length, 5)
 })
 
 test('logs no warning for a mass join', () => {
