@@ -2,7 +2,7 @@
 
 import type { FlagSpec, Flags } from '../agent/go/flags.ts'
 import { UsageError } from '../agent/go/flags.ts'
-import type { RpcClient } from '../agent/rpc/client.ts'
+import { type RpcClient, RpcClosed } from '../agent/rpc/client.ts'
 import { messageOf } from '../util/error-text.ts'
 import { shownJson } from './printable.ts'
 
@@ -86,15 +86,15 @@ async function connect(flags: Flags, { env, dial }: CliEnvironment): Promise<Rpc
   try {
     return await dial(address, flags.text('rpc-auth', env.SERF_RPC_AUTH ?? ''))
   } catch (error) {
-    const message = messageOf(error)
-    throw new UsageError(`Error connecting to Serf agent: ${message}`, { hint: hintFor(message, address) })
+    const hint = hintFor(error, address)
+    throw new UsageError(`Error connecting to Serf agent: ${messageOf(error)}`, { hint })
   }
 }
 
-function hintFor(error: string, address: string): string {
-  if (error.endsWith('connection refused'))
+function hintFor(error: unknown, address: string): string {
+  if (messageOf(error).endsWith('connection refused'))
     return `No agent listens at ${address}. Start one with "folkmoot agent", or name another address with -rpc-addr.`
-  if (error === 'client closed')
+  if (error instanceof RpcClosed)
     return `${address} did not respond like an agent. -rpc-addr takes the RPC port, 7373 by default, and not the cluster or HTTP port.`
   return ''
 }
