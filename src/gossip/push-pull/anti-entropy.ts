@@ -113,8 +113,7 @@ export class AntiEntropy {
     this.#retriesLeft = MAX_EXTRA_RETRIES
     if (broadcasts.churn.isBurst) this.#extras = Math.max(this.#extras, MIN_PUSH_PULLS_AFTER_BURST)
     const since = clock.now - GAP_SIGN_WINDOW_MS - lateness.slackMs
-    if (broadcasts.churn.areGapsLikely || this.#syncedAt > since)
-      this.#planExtra(MAX_POSTPONED_PERIODS * this.#period)
+    if (broadcasts.churn.areGapsLikely || this.#syncedAt > since) this.#planExtra()
   }
 
   wake(): void {
@@ -211,7 +210,7 @@ export class AntiEntropy {
     this.#periodicAt = from + this.#period
   }
 
-  #planExtra(maxWaitMs: number): void {
+  #planExtra(maxWaitMs = MAX_POSTPONED_PERIODS * this.#period): void {
     const { now } = this.#context.clock
     this.#extraLatestAt = Math.min(this.#extraLatestAt, now + maxWaitMs)
     this.#extraAt = Math.min(this.#extraLatestAt, now + this.#drawExtraWaitMs())
@@ -227,7 +226,7 @@ export class AntiEntropy {
   #exchangeExtra(): void {
     this.#extraAt = Number.POSITIVE_INFINITY
     this.#extraLatestAt = Number.POSITIVE_INFINITY
-    if (this.#extras > 0) this.#planExtra(MAX_POSTPONED_PERIODS * this.#period)
+    if (this.#extras > 0) this.#planExtra()
     const isRunning = this.#exchange((error) => {
       this.#syncedAt = this.#context.clock.now
       if (error !== '' && this.#retriesLeft-- > 0) this.#planExtra(this.#drawExtraWaitMs())
