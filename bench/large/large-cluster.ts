@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { cut } from './firewall.ts'
 import { type FalseFailures, MemberLists } from './member-lists.ts'
-import { GossipMeter, type Usage } from './meter.ts'
+import { GossipMeter, type Usage, usageSoFar } from './meter.ts'
 import { type Kind, type Member, membersOf, numberOf, type OnLine, Pack } from './pack.ts'
 
 export interface Measurement {
@@ -178,7 +178,8 @@ export class LargeCluster {
     limitMs: number,
     isHopeless = () => false,
   ): Promise<Measurement> {
-    const [from, meter] = [Date.now(), new GossipMeter(this.packs)]
+    const from = Date.now()
+    const meter = new GossipMeter(membersOf(this.packs).length, () => usageSoFar(this.packs))
     change()
     let hasGossipEnded: boolean
     do {

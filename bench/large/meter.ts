@@ -31,7 +31,7 @@ const MIB = 2 ** 20
 
 /** Counts from its construction until the goal of a scenario is reached and gossip has ended. */
 export class GossipMeter {
-  readonly #packs: readonly Pack[]
+  readonly #read: () => Usage
   readonly #idleDatagramsPerMs: number
   readonly #start: Usage
   /** The readings since the cluster became quiet. */
@@ -39,10 +39,9 @@ export class GossipMeter {
   /** The first reading since the goal was reached. */
   #atGoal: Usage | undefined
 
-  constructor(packs: readonly Pack[]) {
-    this.#packs = packs
-    this.#idleDatagramsPerMs =
-      (membersOf(packs).length * IDLE_DATAGRAMS_PER_SECOND + STRAY_DATAGRAMS_PER_SECOND) / 1_000
+  constructor(members: number, read: () => Usage) {
+    this.#read = read
+    this.#idleDatagramsPerMs = (members * IDLE_DATAGRAMS_PER_SECOND + STRAY_DATAGRAMS_PER_SECOND) / 1_000
     this.#start = this.#read()
     this.#readings = [this.#start]
   }
@@ -76,11 +75,11 @@ export class GossipMeter {
       bytes: since('bytes'),
     }
   }
+}
 
-  #read(): Usage {
-    const cpuMs = this.#packs.reduce((sum, { pid }) => sum + cpuOf(pid) / 1_000, 0)
-    return { ms: performance.now(), cpuMs, ...trafficSoFar() }
-  }
+export function usageSoFar(packs: readonly Pack[]): Usage {
+  const cpuMs = packs.reduce((sum, { pid }) => sum + cpuOf(pid) / 1_000, 0)
+  return { ms: performance.now(), cpuMs, ...trafficSoFar() }
 }
 
 export async function measureIdle(packs: readonly Pack[], ms: number): Promise<IdleCost[]> {
