@@ -1,4 +1,4 @@
-/** Presence between this version and 0.5.0. */
+/** Presence between this version and earlier releases. */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
@@ -7,16 +7,17 @@ import * as current from 'folkmoot'
 import { type Presence, presence } from 'folkmoot/presence'
 import { eventually } from '../support/eventually.ts'
 import { addressOf, LOAD_TOLERANT } from '../support/local.ts'
-import { releasedFolder, withoutReleased } from '../support/released.ts'
+import { PREVIOUS_RELEASE, type Release, releasedFolder, withoutReleased } from '../support/released.ts'
 
 const HOUR_MS = 3_600_000
 
-async function start(t: TestContext, version: 'current' | '0.5.0', seed?: current.Cluster) {
-  const load = (file: string) => import(pathToFileURL(join(releasedFolder('0.5.0'), 'lib', file)).href)
+async function start(t: TestContext, version: 'current' | Release, seed?: current.Cluster) {
+  const load = (release: Release, file: string) =>
+    import(pathToFileURL(join(releasedFolder(release), 'lib', file)).href)
   const library: { Cluster: typeof current.Cluster; presence: typeof presence } =
     version === 'current'
       ? { Cluster: current.Cluster, presence }
-      : { ...(await load('index.js')), ...(await load('presence.js')) }
+      : { ...(await load(version, 'index.js')), ...(await load(version, 'presence.js')) }
   const seeds = seed === undefined ? [] : [addressOf(seed)]
   const options = { ...LOAD_TOLERANT, nodeName: version, bind: '127.0.0.1:0', seeds }
   const cluster = await library.Cluster.create({ ...options, threads: 'none' })
@@ -61,4 +62,20 @@ test('shares entries and their order with 0.5.0, and polls it for each name', {
   assert.ok(topics().filter((one) => one.endsWith('/')).length <= 1)
   await eventually('both are current', () => [old, own].every(({ idle }) => idle.unreachable.length === 0))
   await agree('fast', 'small', 'last')
+})
+
+test(`shares entries with ${PREVIOUS_RELEASE}, until their member leaves`, {
+  skip: withoutReleased,
+}, async (t) => {
+  const old = await start(t, PREVIOUS_RELEASE)
+  old.online.add('key', 'old')
+  const own = await start(t, 'current', old.cluster)
+  const lists = ({ online }: typeof own, expected: string) =>
+    eventually(`the entries ${expected}`, () => `${online.get('key').map(({ value }) => value)}` === expected)
+  await lists(own, 'old')
+  own.online.add('key', 'new')
+  await lists(old, 'old,new')
+  await lists(own, 'old,new')
+  await old.cluster.leave()
+  await lists(own, 'new')
 })

@@ -26,6 +26,9 @@ export const PREVIOUS_RELEASE = '0.6.0' satisfies Release
 /** The releases with requests and published messages. Only the release run covers the older ones. */
 export const LINKED_RELEASES: readonly Release[] = IS_RELEASE ? ['0.4.0', '0.5.0', '0.6.0'] : ['0.6.0']
 
+/** Those that also have presence, PostgreSQL, and today's protocols of `share` and Socket.IO. */
+export const RECENT_RELEASES: readonly Release[] = LINKED_RELEASES.filter((release) => release !== '0.4.0')
+
 const here = import.meta.dirname
 
 export const MISSING_COMMITS: readonly string[] = Object.values(RELEASES).filter(
