@@ -36,10 +36,20 @@ const OLD_SOCKET_IO_TESTS = [
   'ignores other messages on its topic, and those that would take too much memory',
 ]
 
-/** Titles of tests that expect a result which was wrong or is no longer supported, with the reason. */
-export const OUTDATED_TESTS = new Map<string, string>(
-  OLD_SOCKET_IO_TESTS.map((title) => [title, 'the Socket.IO protocol of 0.4 was removed']),
+/** These expect that a first burst is paced, which made a busy service refuse requests wrongly. */
+const FIRST_BURST_TESTS = ['a promise', 'a turn', 'a timer'].map(
+  (wait) => `lets the event loop turn during a backlog of handlers that work after ${wait}`,
 )
+
+/** Titles of tests that expect a result which was wrong or is no longer supported, with the reason. */
+export const OUTDATED_TESTS = new Map<string, string>([
+  ...OLD_SOCKET_IO_TESTS.map((title) => [title, 'the Socket.IO protocol of 0.4 was removed'] as const),
+  ...FIRST_BURST_TESTS.map((title) => [title, 'handlers are paced only after a long turn'] as const),
+  [
+    'is emitted for a starting member when it is ready or returns, and not if it only joins and leaves',
+    'the missing resync left caches stale',
+  ],
+])
 
 /** The module of each test whose path has one of the parts, by its name in the report. */
 export function previousTests(parts: readonly string[]): Map<string, string> {
