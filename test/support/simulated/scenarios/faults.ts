@@ -23,6 +23,7 @@ export const EXTRA_KEY = KEYS[2]
 const HOUR_MS = 3_600_000
 /** Milliseconds between the leave of an application and the end of its process. */
 const LEAVE_DURATION_MS = 6_000
+const REJOIN_INTERVAL_MS = 5_000
 /** Faults never stop more processes than this. */
 const MIN_RUNNING = 2
 /** In a vote about a name, this many members can have a majority besides the two with the name. */
@@ -126,8 +127,20 @@ export class Faults {
     this.#endVoteLosers()
     for (const node of this.#nodes) if (!node.isUp) this.#restart(node)
     const [first, ...rest] = this.#nodes
-    for (const node of rest) this.#world.join(node, first)
+    for (const node of rest) this.#rejoin(node, first)
     this.#lookForIll()
+  }
+
+  /** On a saturated host, a join can exceed `tcpTimeout` even in calm. It is then repeated, as with `seeds`. */
+  #rejoin(node: SimulatedNode, seed: SimulatedNode): void {
+    const { cpu, schedule } = this.#world
+    const reply = this.#world.join(node, seed)
+    const check = (): void => {
+      const { outcome } = reply
+      if (outcome === undefined) schedule.at(schedule.now + REJOIN_INTERVAL_MS, check)
+      else if (!outcome.ok && outcome.error.code === 'ERR_JOIN_FAILED') this.#rejoin(node, seed)
+    }
+    if (cpu !== undefined) schedule.at(schedule.now + REJOIN_INTERVAL_MS, check)
   }
 
   #play(what: What, node: SimulatedNode, other: SimulatedNode, number: number): boolean {
