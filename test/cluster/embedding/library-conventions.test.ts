@@ -150,7 +150,13 @@ test('warns without a logger when no seed responds, and when a join is refused',
     // Members of one name stand for separate processes here.
     noteMember: () => false,
   }
-  const common: ClusterOptions = { bind: '127.0.0.1:0', ...LOAD_TOLERANT, threads: 'none' }
+  // A refused member that loses the vote for its name would shut down, with a further warning.
+  const common: ClusterOptions = {
+    bind: '127.0.0.1:0',
+    ...LOAD_TOLERANT,
+    threads: 'none',
+    nameConflictResolution: false,
+  }
   const create = async (options: ClusterOptions) => {
     const cluster = await Cluster.createOn(hasty, { ...common, ...options })
     t.after(() => cluster.shutdown())
@@ -167,8 +173,10 @@ test('warns without a logger when no seed responds, and when a join is refused',
   await eventually('a refusal', () => heard.length > 0 && warnings.length > 0)
   const joined = await create({ nodeName: 'two', seeds: [addressOf(one)] })
   await joined.waitFor({}, 2)
-  await new Promise((resolve) => setTimeout(resolve, 600))
-  assert.equal(warnings.length, 1, warnings.join('\n'))
+  // The warning of a later member shows that the time for those of the others has passed.
+  await create({ nodeName: 'last', seeds: ['127.0.0.1:1'] })
+  await eventually('the last warning', () => warnings.some((warning) => warning.startsWith('last: ')))
+  assert.equal(warnings.length, 2, warnings.join('\n'))
   assert.match(warnings[0], /^one: seeds: the join was refused \(the name is taken\)/)
 })
 
