@@ -48,6 +48,12 @@ describe('no false failure', () => {
     })
   })
 
+  test('counts a member once, however many report it', () => {
+    const record = recorded()
+    for (const by of ['serf-1', 'folk-1']) record.failed({ who: 'folk-2', by, at: 5 })
+    assert.match(noFalseFailure(record).measured, /^1 of 3 members/)
+  })
+
   test('accepts expected failures only for their time and members', () => {
     const record = recorded()
     record.expectedFailures.push({ who: new Set(['folk-2']), by: new Set(['serf-1']), from: 10, until: 20 })

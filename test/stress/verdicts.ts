@@ -57,7 +57,7 @@ export function noFalseFailure(record: RunRecord): Verdict {
   return judged(
     'no false failure of a healthy member',
     found.length === 0 && record.failuresLeftOut === 0,
-    `${found.length} of ${record.members.size} members${named(said)}${left}`,
+    `${new Set(found.map(({ who }) => who)).size} of ${record.members.size} members${named(said)}${left}`,
   )
 }
 

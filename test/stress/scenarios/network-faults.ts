@@ -21,6 +21,8 @@ const LINKS = 3
 const MAX_SUSPICION_MS = 24_000
 /** In a shorter partition, members may not get to declare each other failed. */
 const MIN_PARTITION_MS = 15_000
+/** After this time, each side has declared the other failed, and the gossip about it has ended. */
+const SETTLED_PARTITION_MS = 40_000
 const HALVES = 40_000
 /**
  * Sixteen Serf agents alone took 20.3 s until all were declared failed, and 26.4 s until
@@ -80,7 +82,8 @@ function allowMissedRefutation(pool: StressPool, agent: PoolMember, maxSuspicion
 
 /**
  * Cuts the cluster in two for this time. Members may declare those of the other side failed,
- * and none of their own.
+ * and none of their own. If the partition ends earlier than the gossip about it, dead messages cross
+ * to the other side. Serf agents believe them, as they do without Folkmoot. Folkmoot's members must not.
  */
 export async function split(
   pool: StressPool,
@@ -101,6 +104,10 @@ export async function split(
     ),
   )
   await pool.pause(length, length)
+  if (length < SETTLED_PARTITION_MS) {
+    const agents = pool.members.filter(({ kind }) => kind === 'serf')
+    expectedFailures.push(pool.record.expectFailure(pool.members.map(nameOf), agents.map(nameOf)))
+  }
   pool.machines.drop('partition', [])
   return {
     cutAt,
