@@ -57,7 +57,9 @@ const fence = (info: string, code: string) => `\`\`\`${info}\n${code}\n\`\`\``
 
 function isPublic(node: ts.Declaration): boolean {
   const isHidden = ts.getCombinedModifierFlags(node) & ts.ModifierFlags.NonPublicAccessibilityModifier
-  return isOurs(node) && !isHidden && !nameOf(node).startsWith('#') && tagsOf(node, 'internal').length === 0
+  // `@hidden` keeps a released declaration in the types, from which `@internal` would remove it.
+  const isTagged = ['internal', 'hidden'].some((tag) => tagsOf(node, tag).length > 0)
+  return isOurs(node) && !isHidden && !nameOf(node).startsWith('#') && !isTagged
 }
 
 /** The top-level declaration that a symbol stands for, if it is ours. */
