@@ -26,6 +26,12 @@ test('points from watch to members -watch', async () => {
   assert.match((await run('folkmoot', ['watch'])).stderr, /Did you mean members -watch\?/)
 })
 
+test('points from a word to the flag of the same name', async () => {
+  const { stdout, stderr, exit } = await run('folkmoot', ['keys', 'list'])
+  assert.deepEqual([exit, stderr], [1, 'Did you mean keys -list?\n'])
+  assert.match(stdout, /^Usage: folkmoot keys/)
+})
+
 test('prints how to start an agent when none listens', async () => {
   const { stdout, stderr, exit } = await run('folkmoot', ['members', '-rpc-addr=127.0.0.1:1'])
   // Scripts compare this line with that of Serf.
