@@ -6,6 +6,7 @@ import { WarningLimit } from '../util/safe-logger.ts'
 import { performance, setImmediate } from './timers.ts'
 
 const MAX_STACK_FRAMES = 50
+const WARNING_TYPE = 'FolkmootWarning'
 
 /** All clusters and clients of the process write to the same stderr. */
 const processWarnings = new WarningLimit(() => performance.now())
@@ -17,7 +18,12 @@ export function defer(run: () => void): void {
 
 export function showWarning(message: string, error?: unknown): void {
   const line = processWarnings.lineFor(message)
-  if (line !== undefined) process.emitWarning(line, { type: 'FolkmootWarning', detail: stackOf(error) })
+  if (line !== undefined) process.emitWarning(line, { type: WARNING_TYPE, detail: stackOf(error) })
+}
+
+/** Shows a warning about the end of a member, which earlier warnings must not suppress. */
+export function showFinalWarning(message: string): void {
+  process.emitWarning(printableLine(message), { type: WARNING_TYPE })
 }
 
 /** Writes a warning to the application's logger, or shows it as a warning of the process. */

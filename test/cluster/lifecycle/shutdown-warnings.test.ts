@@ -1,4 +1,4 @@
-/** What a process without a logger prints when its shutdown goes wrong. It always exits with 0. */
+/** What a process prints when its shutdown goes wrong. It always exits with 0. */
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
@@ -28,6 +28,8 @@ for (const [mistake, warning] of Object.entries({
   'until throws': /"failed".*the last batch was not saved/,
   'until hangs': /"deadline"/,
   'an exit right after the drain': /"failed"/,
+  'many earlier warnings': /"failed"/,
+  'many earlier warnings, with a logger': /"failed"/,
   'an earlier leave': /the drain was skipped/,
 }))
   test(`a drain that is not done causes a warning: ${mistake}`, async () => {

@@ -1,9 +1,11 @@
 /** A lone member with a server, whose shutdown goes wrong in the way that the argument names. */
+import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { Cluster, handleSignals } from '../../../src/index.ts'
 
 const [mistake] = process.argv.slice(2)
-const created = Cluster.create({ nodeName: 'web', bind: '127.0.0.1:0', threads: 'none' })
+const logger = mistake.endsWith('with a logger') ? console : undefined
+const created = Cluster.create({ nodeName: 'web', bind: '127.0.0.1:0', threads: 'none', logger })
 const cluster = await created
 const server = createServer().listen(0, '127.0.0.1').unref()
 const until = () => {
@@ -18,6 +20,14 @@ const options: Record<string, object> = {
   'until at the top': { until },
   'until throws': { drain: { until: throws } },
   'until hangs': { drain: { until: () => new Promise(() => undefined), deadline: 200 } },
+}
+if (mistake.startsWith('many earlier warnings')) {
+  cluster.on('user-event', () => Promise.reject(new Error('the database is down')))
+  // Failures for different events use up the limit of warnings for this minute.
+  for (let index = 0; index < 30; index++)
+    await Promise.all([once(cluster, 'user-event'), cluster.userEvent(`event-${index}`)])
+  await cluster.drain({ until: throws })
+  process.exit()
 }
 if (mistake === 'an exit right after the drain') {
   await cluster.drain({ until: throws })
