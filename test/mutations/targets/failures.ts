@@ -12,9 +12,12 @@ export const TARGETS: readonly Target[] = [
       ),
       `${TESTS}/roll-call.test.ts`,
       'test/unit/gossip/membership/successors.test.ts',
+      'test/unit/gossip/push-pull/push-pull.test.ts',
     ],
     accepted: {
       'wake: suspect.wakeAt <= now -> true': 'at an outdated deadline, no part of the record is due',
+      '#onDeadline: finalCheck !== undefined -> true':
+        'a final check that is due has been planned; this narrows the type',
       '#onDeadline: this.#find(suspect.row) === undefined -> false':
         'the detector does not check a dead member',
     },

@@ -18,6 +18,7 @@ export const TARGETS: readonly Target[] = [
       "#relay: mail.type === 'link-close' -> false": NARROWS,
       '#admit: hello.linkId !== undefined -> true': NARROWS,
       "#renumbered: 'ticket' in command -> true": NARROWS,
+      'onWrite: link === undefined -> false': NARROWS,
     },
   },
   { source: 'workers/share/admission.ts', tests: HOST_STATE },

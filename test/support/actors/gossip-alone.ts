@@ -4,7 +4,7 @@ import { Gossip } from '../../../src/gossip/gossip.ts'
 import type { Reply } from '../../../src/mail/actor.ts'
 import type { GossipCommand, RestoredState } from '../../../src/mail/commands.ts'
 import { EVENT, EventReader, STATUS } from '../../../src/mail/event-records.ts'
-import type { CheckResult, ToDetector, ToDispatch } from '../../../src/mail/mail.ts'
+import type { CheckResult, FromRelay, ToDetector, ToDispatch } from '../../../src/mail/mail.ts'
 import { addMessage, addSource, eachOutgoing, readPeerUpdates } from '../../../src/mail/message-batches.ts'
 import type { Vetoes } from '../../../src/options/admission.ts'
 import { type ClusterOptions, validateOptions } from '../../../src/options/options.ts'
@@ -100,6 +100,7 @@ export const userEvent = (name: string, lamportTime: number, payload = '', origi
 export class LoneGossip {
   readonly toDetector: ToDetector[] = []
   readonly toDispatch: ToDispatch[] = []
+  readonly toLinks: FromRelay[] = []
   readonly replies = new Map<number, Reply<unknown>>()
   readonly dialled: { stream: number; ip: string; port: number }[] = []
   readonly written = new Map<number, Uint8Array[]>()
@@ -131,6 +132,7 @@ export class LoneGossip {
       wallClock: () => this.now + this.suspendedMs,
       detector: { send: (mail) => this.#sendToDetector(mail), backlog: () => 0 },
       dispatch: { send: (mail) => this.toDispatch.push(mail), backlog: () => this.dispatchBacklog },
+      toLinks: (mail) => this.toLinks.push(mail),
       dial: (stream, ip, port) => this.dialled.push({ stream, ip, port }),
       write: (stream, bytes) => this.written.set(stream, [...(this.written.get(stream) ?? []), bytes]),
       end: (stream) => this.closedStreams.push(stream),

@@ -10,6 +10,7 @@ import {
 import type { ToGossip } from '../../../src/mail/mail.ts'
 import { eachMessage } from '../../../src/mail/message-batches.ts'
 import { Counters } from '../../../src/util/counters.ts'
+import { MESSAGE, SERF } from '../../../src/wire/message-types.ts'
 import { LoneDetector } from '../../support/actors/detector-alone.ts'
 
 function queueOf(depth: number, waiting = 0) {
@@ -140,4 +141,20 @@ test('wakes gossip for new messages, and lets duplicates wait without losing one
   assert.deepEqual(weights(), [1, 4])
   lone.advance(DUPLICATE_BATCH_DELAY_MS)
   assert.deepEqual(weights(), [1, 4, 2])
+})
+
+test('lets duplicates of broadcasts wait, but not those of a message that expects a response', () => {
+  const delayOfDuplicate = (...message: number[]) => {
+    const { queue, wake } = queueOf(10)
+    queue.add('others', Uint8Array.from(message), 0, message.length)
+    wake(100)
+    wake(110)
+    queue.add('others', Uint8Array.from(message), 0, message.length)
+    return queue.wakeAt > 110 ? 'waits' : 'at once'
+  }
+  const ofSerf = [SERF.userEvent, SERF.query, SERF.join, SERF.leave]
+  const broadcasts = [[MESSAGE.alive], [MESSAGE.dead], ...ofSerf.map((type) => [MESSAGE.user, type])]
+  for (const message of broadcasts) assert.equal(delayOfDuplicate(...message, 0x80), 'waits', `${message}`)
+  for (const message of [[MESSAGE.suspect], [MESSAGE.user, SERF.queryResponse]])
+    assert.equal(delayOfDuplicate(...message, 0x80), 'at once', `${message}`)
 })

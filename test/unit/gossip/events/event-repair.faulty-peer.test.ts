@@ -115,10 +115,33 @@ test('keeps events that have overtaken the response of their sender', () => {
     const member = withFirstEvent()
     member.receive(newest('b', 'a', WRONG), answer({}))
     const [{ poll }] = member.questions()
-    member.receive(numbered('a', overtaking), answer({ poll, milestones: milestones([1, 0]) }))
-    member.receive(numbered('a', overtaking), numbered('a', rest))
+    // In one packet, the response would be read before the event.
+    member.receive(numbered('a', overtaking))
+    member.receive(answer({ poll, milestones: milestones([1, 0]) }))
+    member.receive(numbered('a', rest))
     assert.deepEqual(member.heard(), ['a-2', 'a-3'])
+    member.receive(numbered('a', overtaking))
+    assert.deepEqual(member.heard(), [])
   }
+})
+
+test('takes a wrong number back while it holds an event that the sender confirms', () => {
+  const member = withFirstEvent()
+  member.receive(newest('b', 'a', WRONG), answer({}))
+  const [{ poll }] = member.questions()
+  member.receive(numbered('a', 3))
+  member.receive(answer({ poll, milestones: milestones([3, 0]) }))
+  assert.equal(member.stats()['drop.event-number'], 1)
+  member.receive(numbered('a', 2))
+  assert.deepEqual(member.heard(), ['a-2', 'a-3'])
+})
+
+test('takes nothing back for a response without a history', () => {
+  const member = withFirstEvent()
+  member.receive(newest('b', 'a', 3), answer({}))
+  const [{ poll }] = member.questions()
+  member.receive(answer({ poll }))
+  assert.equal(member.stats()['drop.event-number'], undefined)
 })
 
 test('takes nothing back for a history that it has not asked for, or that confirms the number', () => {

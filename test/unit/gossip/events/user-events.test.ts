@@ -180,3 +180,17 @@ test('bounds the event queue when 10,000 events come at once', () => {
   assert.equal(lone.stats().event_queue, 4_096)
   assert.equal(lone.events.filter((event) => event.startsWith('user storm')).length, 10_000)
 })
+
+test('counts an event of a Serf agent that it drops while dispatch is behind, and still passes it on', () => {
+  const lone = new LoneGossip()
+  lone.receive(alive({ incarnation: 1, name: 'peer' }))
+  lone.newEvents()
+  lone.dispatchBacklog = 100_000
+  lone.receive(userEvent('dropped', 1))
+  lone.dispatchBacklog = 0
+  lone.receive(userEvent('delivered', 2))
+  lone.advance(300)
+  assert.deepEqual(lone.newEvents(), ['user delivered@2'])
+  assert.equal(lone.stats()['drop.event-dispatch'], 1)
+  assert.ok(lone.hasGossiped(userEvent('dropped', 1)))
+})

@@ -67,6 +67,17 @@ test('lasts for five seconds after three members were failing', () => {
   assert.ok(!massFailure.isOngoing)
 })
 
+test('takes no step of a roll call before its time', () => {
+  const { massFailure, clock } = setUp()
+  massFailure.onSilence()
+  massFailure.wake()
+  const { wakeAt } = massFailure
+  assert.equal(wakeAt, clock.now + 250)
+  clock.now += 100
+  massFailure.wake()
+  assert.equal(massFailure.wakeAt, wakeAt)
+})
+
 test('ends a roll call if the process was suspended for more than three probe intervals', () => {
   const continuesAfter = (lateMs: number) => {
     const lone = new LoneGossip({ pushPullInterval: 0, reconnectInterval: 0 })

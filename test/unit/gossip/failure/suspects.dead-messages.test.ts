@@ -50,6 +50,14 @@ test('accepts a report after probeTimeout without an ack, however often it is re
   assert.ok(lone.hasGossiped(REPORT))
 })
 
+test('reads the ack before it accepts a report, however long its own thread was blocked', () => {
+  const lone = cluster()
+  lone.receive(REPORT)
+  lone.wakeLate(60_000)
+  lone.answerChecks('alive')
+  assert.deepEqual(lone.events, [])
+})
+
 test('drops a report that is refuted while it waits, and keeps a newer one', () => {
   for (const [later, events] of [
     [[], []],

@@ -93,6 +93,23 @@ test('checks a dead message about a suspect that has answered', () => {
   assert.deepEqual([checksOf(lone), hasFailed(lone)], [1, false])
 })
 
+test('begins the suspicion anew if the suspect answers the check of a dead message', () => {
+  const lone = beforeFinalCheck()
+  lone.confirmsDeaths = false
+  lone.receive(dead('peer', 5, 'third'))
+  lone.answerChecks('alive')
+  lone.advance(SUSPICION_MS - 15)
+  assert.deepEqual([hasFailed(lone), hasFailed(lone)], [false, true])
+})
+
+test('does not prolong the suspicion for an ack before its final check', () => {
+  const lone = beforeFinalCheck()
+  lone.command({ type: 'probe', name: 'peer' })
+  lone.answerChecks('alive')
+  lone.advance(2_001)
+  assert.ok(hasFailed(lone))
+})
+
 test('ignores the ack of a member that has refuted, and checks it again at its next suspicion', () => {
   const lone = beforeFinalCheck()
   lone.advance(1)
@@ -289,6 +306,17 @@ describe('among many suspects, whose shortest timeout is 7 s', () => {
 
   test('a slow refutation gives the others that timeout once more', () =>
     assert.equal(failureTimeAmongRefutations(6_000), 13))
+
+  test('a suspect whose failure was postponed gets another final check', () => {
+    const { lone, rows, accuse, watched } = clusterOf(60)
+    const [slow, ...others] = rows.filter((row) => row !== watched).slice(0, 20)
+    for (const row of [watched, slow, ...others]) accuse(row)
+    lone.advance(6_000)
+    assert.equal(checksOf(lone, watched), 1)
+    lone.receive(alive({ incarnation: 2, name: `m${slow}`, address: [10, 0, 0, slow] }))
+    lone.advance(6_500)
+    assert.deepEqual([checksOf(lone, watched), hasFailed(lone, `m${watched}`)], [2, false])
+  })
 
   test('slow refutations postpone a failure only until the longest timeout', () => {
     const timesMs = Array.from({ length: 10 }, (_, i) => 5_000 * (i + 1))

@@ -308,3 +308,22 @@ test('reaps a failed member of the snapshot when the reconnect timeout has passe
   lone.advance(3_000)
   assert.deepEqual(lone.newEvents(), ['reap peer failed'])
 })
+
+test('counts a flap only for a failed member that returns within flapTimeout', () => {
+  const flapsAfter = (accuser: string, milliseconds: number) => {
+    const lone = new LoneGossip({ flapTimeout: 5_000 })
+    lone.receive(PEER)
+    lone.receive(dead('peer', 1, accuser))
+    lone.advance(milliseconds)
+    lone.receive(alive({ incarnation: 2, name: 'peer' }))
+    lone.answerMemberPings(7946)
+    lone.answerPings(7946)
+    assert.equal(lone.stats()['serf.member.join'], 3)
+    return lone.stats()['serf.member.flap'] ?? 0
+  }
+  // A dead message from the member itself is a leave.
+  assert.deepEqual(
+    [flapsAfter('self', 4_000), flapsAfter('self', 6_000), flapsAfter('peer', 4_000)],
+    [1, 0, 0],
+  )
+})

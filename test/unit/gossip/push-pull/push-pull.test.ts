@@ -19,6 +19,7 @@ import {
   joinIntent,
   LoneGossip,
   leaveIntent,
+  suspect,
   userEvent,
   VERSIONS,
 } from '../../../support/actors/gossip-alone.ts'
@@ -141,6 +142,25 @@ test('applies each member of a state by its memberlist state', () => {
   )
   assert.deepEqual(lone.newEvents(), ['leave c left', 'change c left', 'join e alive'])
   assert.equal(lone.stats().suspicions, 2)
+})
+
+test('does not check the members that it begins to watch because a state suspects them', () => {
+  const names = [...'abcdefghijklmnopqrst']
+  const checksAfter = (suspectAll: (lone: LoneGossip) => void) => {
+    const lone = quiet()
+    ask(lone, pushPull({ entries: names.map((name) => ({ name })) }))
+    lone.advance(3_000)
+    lone.toDetector.length = 0
+    suspectAll(lone)
+    lone.advance(1_000)
+    return lone.toDetector.filter(({ type }) => type === 'check').length
+  }
+  const entries = names.map((name) => ({ name, state: STATE.dead }))
+  assert.equal(
+    checksAfter((lone) => ask(lone, pushPull({ entries }), 2)),
+    0,
+  )
+  assert.ok(checksAfter((lone) => lone.receive(...names.map((name) => suspect(name, 1, 'a')))) > 10)
 })
 
 test('reports each new member once, with its Lamport time', () => {

@@ -26,6 +26,11 @@ describe('consulPool()', () => {
     assert.equal(pool('web-1').fixedTags?.build, `${JSON.parse(manifest).version}:folkmoot`)
   })
 
+  test('refuses an option that it does not have', () => {
+    const options = { datacenter: 'dc1', nodeName: 'a', forgetAftr: 60_000 }
+    assert.throws(() => consulPool(options), { name: 'InvalidArgument', message: /forgetAftr/ })
+  })
+
   test('refuses tags that Consul reads, and names that are missing', () => {
     const wrong: [unknown, string][] = [
       [{ datacenter: 'dc1' }, 'nodeName'],

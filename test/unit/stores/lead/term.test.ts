@@ -57,6 +57,17 @@ test('a term counts from when its renewal was sent, however late the response is
   assert.throws(check, TermOver)
 })
 
+test('check() ends a term whose time has passed while its timers could not fire', () => {
+  let now = 0
+  const blocked: Clock = { now: () => now, sleep: () => new Promise(() => undefined) }
+  const { signal, check } = startTerm(blocked, {}).publicTerm
+  now = TTL_MS / 2
+  check()
+  now = TTL_MS
+  assert.throws(check, TermOver)
+  assert.equal(signal.aborted, true)
+})
+
 /** A term whose store accepts each write in the next turn. */
 function recordingTerm(): { write: Term['write']; written: Changes[] } {
   const written: Changes[] = []

@@ -480,6 +480,21 @@ describe('links', () => {
     )
   })
 
+  test('a process can use a retired link until gossip has closed it', () => {
+    const host = new LoneHost()
+    host.hello(1)
+    host.state.route(accepted(7), 1)
+    const writesAfter = (type: 'link-retire' | 'link-closed') => {
+      host.state.route({ type, stream: 7 }, 1)
+      host.state.route({ type: 'link-data', stream: 7, bytes: new Uint8Array(10) }, 1)
+      host.relayed.length = 0
+      const mail = { type: 'link-write', stream: 7, bytes: new Uint8Array(1), read: 10 } as const
+      host.state.receive(1, { type: 'relay', mail })
+      return host.relayed.map(({ type }) => type)
+    }
+    assert.deepEqual([writesAfter('link-retire'), writesAfter('link-closed')], [['link-write'], []])
+  })
+
   test('an operator hides at most 1,024 tags', () => {
     const host = new LoneHost()
     host.hello(1)
