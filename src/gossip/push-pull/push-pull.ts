@@ -74,7 +74,8 @@ export class PushPull {
   /**
    * Starts a push/pull with a known member, if it still responds to its name at this address.
    * Otherwise the address was reused, possibly by a member of another cluster, and a single state
-   * would merge the two clusters.
+   * would merge the two clusters. A push/pull names no receiver and needs its own connection, so a
+   * process that takes the address right after the ack still gets the state.
    */
   startWith(member: Uint8Array, ip: string, port: number, exchange: Exchange): number {
     this.#lastKnown += 1
