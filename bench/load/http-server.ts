@@ -24,6 +24,8 @@ const server = createServer((_request, response) => {
   response.setHeader('content-type', 'application/json')
   response.end(JSON.stringify(JSON.parse(BODY)))
 })
+// Closing an idle connection would reset a request that the client has just sent on it.
+server.keepAliveTimeout = 0
 server.listen(0, '127.0.0.1')
 await once(server, 'listening')
 const address = server.address()
