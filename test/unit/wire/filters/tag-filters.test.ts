@@ -1,6 +1,7 @@
 /** Patterns of tag filters: they match as in RE2, and their cost is limited. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { RE2JS } from 're2js'
 import { estimate, LOCAL_PATTERN_LIMITS, Patterns } from '../../../../src/wire/filters/tag-filters.ts'
 
 test('matches patterns as RE2 does', () => {
@@ -39,6 +40,7 @@ const HOSTILE = [
   '(a+)+$',
   '((a|a)*)*c',
   '(a?){250}a{250}',
+  '(a?){1000}'.repeat(200),
   '(x+x+){500}y',
   '[\\pL]{1000}',
   '((a{100}){100}){100}',
@@ -64,15 +66,19 @@ const HOSTILE = [
   'a{99999999999}',
 ]
 
-/** Milliseconds that no machine needs, and that a pattern without bounds exceeds by far. */
-const BOUNDED = 200
+/** A pattern without bounds exceeds this time by far. */
+const MAX_PATTERN_MS = 200
+/** A slow machine gets a multiple of the time that RE2 alone needs there for this pattern. */
+const REFERENCE = { pattern: `(?i)${'a'.repeat(1_000)}b`, multiple: 3 }
 
 test('compiles and searches any pattern in a short time', () => {
   const texts = ['a'.repeat(500), 'x'.repeat(500), 'ab'.repeat(250), '']
+  const referenceMs = processorTime(() => RE2JS.compile(REFERENCE.pattern).test(texts[0]))
+  const limitMs = Math.max(MAX_PATTERN_MS, REFERENCE.multiple * referenceMs)
   for (const pattern of HOSTILE) {
     for (const text of texts) {
       const taken = processorTime(() => new Patterns().isIn(pattern, text))
-      assert.ok(taken < BOUNDED, `${pattern.slice(0, 40)}: ${taken} ms`)
+      assert.ok(taken < limitMs, `${pattern.slice(0, 40)}: ${taken} ms of ${limitMs}`)
     }
   }
 })
