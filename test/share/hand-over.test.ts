@@ -16,7 +16,7 @@ import {
 test('every accepted event is delivered across hand-overs, and new processes are joined', async (t) => {
   const { peer, options } = await peerAndShare(t)
   let [host, sender] = await joinedProcesses(t, 2, options)
-  await peer.call('forget')
+  await peer.call('forget', 2)
   // Under load the sender can be ready first. It must stay, because it has the records.
   for (let move = 0; move < 2 && host !== sender; move++) {
     const next = await SharingProcess.start(t, options)
@@ -44,7 +44,7 @@ test('events that a killed host process has accepted are delivered or reported',
 test('a process that is blocked during a hand-over gets all its events, and delays nobody', async (t) => {
   const { peer, options } = await peerAndShare(t)
   const [host, healthy, newest] = await joinedProcesses(t, 3, options)
-  await newest.call('forget')
+  await newest.call('forget', 2)
   const unblock = await newest.block(t, true)
   for (let i = 0; i < 40; i++) await healthy.call('send', 1).then(() => healthy.call('stopSending'))
   await host.end()

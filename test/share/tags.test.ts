@@ -39,7 +39,7 @@ test('the member drains and leaves with its last process', async (t) => {
   const first = await SharingProcess.start(t, options)
   const second = await SharingProcess.start(t, options)
   await eventually('both members', async () => (await other.call('members')).length === 2)
-  await other.call('forget')
+  await other.call('forget', 2)
   const drained = await first.call('drain')
   assert.deepEqual([drained.how, drained.isPublished, drained.told], ['done', false, 0])
   assert.deepEqual(await other.call('heard'), [])

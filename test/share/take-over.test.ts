@@ -73,7 +73,7 @@ test('a graceful end is seen by nobody, and loses no call', async (t) => {
   const everybody = [...others, ...attached]
   const [address, ...rest] = await Promise.all([first, ...attached].map((one) => one.call('address')))
   assert.deepEqual(rest, [address, address])
-  for (const one of everybody) await one.call('forget')
+  for (const one of everybody) await one.call('forget', 3)
   const sent = await whileSending(others, async () => {
     const calls = attached.map(async (one) => {
       for (let i = 0; i < 20; i++) await one.call('keys').catch(() => undefined)
@@ -101,7 +101,7 @@ test('after a crash another process continues with tags, keys, address and event
   await attached[0].call('setTags', { role: 'web', version: '2' })
   const address = await first.call('address')
   const incarnation = await others[0].call('incarnationOf', 'web')
-  for (const one of [...others, ...attached]) await one.call('forget')
+  for (const one of [...others, ...attached]) await one.call('forget', 3)
   const sent = await whileSending(others, async () => {
     await first.kill()
     // Calls that were under way may fail.
@@ -132,7 +132,7 @@ test('after a crash another process continues with tags, keys, address and event
 
 test('the member leaves with its last process, however many end at once', async (t) => {
   const { others, first, attached } = await threeProcesses(t)
-  await others[0].call('forget')
+  await others[0].call('forget', 3)
   await Promise.all([first, ...attached].map((one) => one.end()))
   await eventually('it has left', async () => (await others[0].call('members')).includes('web left'))
   const heard = (await others[0].call('heard')).filter(isAbout('member'))

@@ -27,7 +27,7 @@ test('a process with another protocol waits, and takes the member over from the 
   const old = await joinedProcesses(t, 2, { ...options, tags: { http: '1' } })
   const address = await old[0].call('address')
   await old[0].call('rotate', KEYS[1])
-  await peer.call('forget')
+  await peer.call('forget', 2)
   const fresh: SharingProcess[] = []
   for (const one of old) {
     const next = await SharingProcess.start(t, { ...options, tags: { http: '2' } }, build)
@@ -88,7 +88,7 @@ for (const release of RECENT_RELEASES)
     const { peer, options } = await peerAndShare(t)
     const released = { entry: join(releasedFolder(release), 'lib', 'index.js') }
     let [running] = await joinedProcesses(t, 1, options, released)
-    await peer.call('forget')
+    await peer.call('forget', 2)
     for (const [i, build] of [undefined, released].entries()) {
       const next = await SharingProcess.start(t, options, build)
       assert.equal(await next.call('connection'), 'joined', 'it attaches without waiting')

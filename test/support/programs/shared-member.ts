@@ -98,13 +98,12 @@ const functions = {
   log: () => log,
   /** An attached process has no worker thread. */
   runsMember: () => threads > 0,
-  /** `members()` can list a member before its `member-join` is emitted, so this waits for those. */
-  async forget(): Promise<void> {
-    await eventually('an event for each member', () =>
-      own()
-        .members()
-        .every(({ name }) => joined.has(name)),
-    )
+  /**
+   * Forgets the events so far, once the cluster's `count` members have had their `member-join`. A seed
+   * answers a join before it lists the new member, and lists it before the event.
+   */
+  async forget(count: number): Promise<void> {
+    await eventually(`a join event for each of ${count} members`, () => joined.size === count)
     heard.splice(0)
   },
   answerWith(text: string): void {
