@@ -14,7 +14,13 @@ import {
   type Reason,
   SILENT_CLOSE_MESSAGE,
 } from '../streams/exchange.ts'
-import { isFramed, type PeerStream, type RemoteState, type TcpStreams } from '../streams/tcp-streams.ts'
+import {
+  isFramed,
+  type PeerStream,
+  type RemoteState,
+  type StateRequest,
+  type TcpStreams,
+} from '../streams/tcp-streams.ts'
 import { type MergeResult, StateMerger } from './state-merger.ts'
 import { StateWriter, type WrittenState } from './state-writer.ts'
 
@@ -32,12 +38,6 @@ export class PushPull {
   readonly #membership: Membership
   /** In-flight push/pulls that peers have started. */
   #served = 0
-  /**
-   * Push/pulls with known members, by ID: the stream, or undefined while the member's name is
-   * verified.
-   */
-  readonly #withKnown = new Map<number, number | undefined>()
-  #lastKnown = 0
 
   constructor(
     context: GossipContext,
@@ -57,52 +57,29 @@ export class PushPull {
 
   /** Starts a push/pull with the member at an address. Returns an ID for `cancel`. */
   start(ip: string, port: number, exchange: Exchange): number {
-    const { clock, counters, tasks } = this.#context
-    const startedAt = clock.now
-    const done = (error: string, findings: Findings) => {
-      counters.observe('memberlist.pushPullNode', clock.now - startedAt)
-      exchange.done(error, findings)
-    }
-    return this.#streams.dial(ip, port, {
-      kind: 'push-pull',
-      write: () => this.#encodeState(exchange.reason, ip, 'opener'),
-      answered: (state) => tasks.add(this.#mergeAnswer(state, exchange, done)),
-      failed: done,
-    })
+    return this.#streams.dial(ip, port, this.#requestFor(ip, exchange))
   }
 
   /**
    * Starts a push/pull with a known member, if it still responds to its name at this address.
    * Otherwise the address was reused, possibly by a member of another cluster, and a single state
-   * would merge the two clusters. A push/pull names no receiver and needs its own connection, so a
-   * process that takes the address right after the ack still gets the state.
+   * would merge the two clusters. A push/pull names no receiver, so a ping asks for the name.
    */
   startWith(member: Uint8Array, ip: string, port: number, exchange: Exchange): number {
-    this.#lastKnown += 1
-    const number = this.#lastKnown
-    const done: Exchange['done'] = (error, findings) => {
-      this.#withKnown.delete(number)
-      exchange.done(error, findings)
-    }
-    this.#withKnown.set(number, undefined)
-    this.#streams.ping(ip, port, member, this.#context.settings.tcpTimeout, (error, findings) => {
-      if (!this.#withKnown.has(number)) return
-      if (error === '') this.#withKnown.set(number, this.start(ip, port, { ...exchange, done }))
-      // A busy member may also close the connection without a response.
-      else if (error === SILENT_CLOSE_MESSAGE) done('another member answers there', { overload: 'possible' })
-      else done(error, findings)
-    })
-    return number
+    const verify = (done: Exchange['done']): void =>
+      this.#streams.ping(ip, port, member, this.#context.settings.tcpTimeout, (error, findings) => {
+        // A busy member may also close the connection without a response.
+        if (error === SILENT_CLOSE_MESSAGE) done('another member answers there', { overload: 'possible' })
+        else done(error, findings)
+      })
+    return this.#streams.dial(ip, port, { ...this.#requestFor(ip, exchange), verify })
   }
 
   /**
    * Cancels a push/pull. Its `done` is not called, unless the peer's state is already being merged.
    */
-  cancel(number: number): void {
-    // Dialled streams count down, and push/pulls with known members up.
-    const stream = number > 0 ? this.#withKnown.get(number) : number
-    this.#withKnown.delete(number)
-    if (stream !== undefined) this.#streams.cancel(stream)
+  cancel(id: number): void {
+    this.#streams.cancel(id)
   }
 
   /** Responds to a peer's push/pull. `done` receives the result once the peer's state is merged. */
@@ -111,6 +88,21 @@ export class PushPull {
       return this.#streams.refuse(stream, 'too-many-push-pulls', BUSY_MESSAGE)
     this.#served += 1
     this.#context.tasks.add(this.#answer(stream, state, done))
+  }
+
+  #requestFor(ip: string, exchange: Exchange): StateRequest {
+    const { clock, counters, tasks } = this.#context
+    const startedAt = clock.now
+    const done = (error: string, findings: Findings) => {
+      counters.observe('memberlist.pushPullNode', clock.now - startedAt)
+      exchange.done(error, findings)
+    }
+    return {
+      kind: 'push-pull',
+      write: () => this.#encodeState(exchange.reason, ip, 'opener'),
+      answered: (state) => tasks.add(this.#mergeAnswer(state, exchange, done)),
+      failed: done,
+    }
   }
 
   /**

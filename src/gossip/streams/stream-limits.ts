@@ -5,7 +5,7 @@
  *
  * If the new stream's source has too many, one of its own is closed. A finished stream goes first,
  * then the oldest without any data, then the oldest with an incomplete message, then the oldest of
- * all. Real peers write immediately and need only a few milliseconds.
+ * all. Real peers write within two round trips and need only a few milliseconds.
  */
 import type { MetricName } from '../../util/metric-names.ts'
 

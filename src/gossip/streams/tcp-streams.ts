@@ -7,7 +7,7 @@
  *                            +-- link ping: the stream goes to `link-relay.ts`
  *                            +-- push/pull -> forwarded, answered with this node's state
  *                            '-- user ------> forwarded
- *     dialled  --> connected --> request --> response
+ *     dialled  --> connected --> (verified) --> request --> response
  *
  * The deadline is absolute, so a peer cannot keep a stream open by trickling bytes.
  */
@@ -59,6 +59,11 @@ export type StreamMessage = RemoteState | Extract<StreamStep, { kind: 'user' }>
  */
 export interface StateRequest {
   kind: 'push-pull'
+  /**
+   * Finds out who has the address, and must call `done` in a bounded time. It starts when the stream
+   * is connected, so a process that takes the address later cannot be at the other end.
+   */
+  verify?(done: Exchange['done']): void
   /** Writes the message in slices, as `encode` returns it. */
   write(): Generator<void, Uint8Array>
   answered(state: RemoteState): void
@@ -248,13 +253,19 @@ export class TcpStreams {
   }
 
   #onConnected(id: number): void {
-    const { counters, tasks, clock } = this.#context
     const stream = this.#open.get(id)
     if (stream?.request === undefined) return
+    const { request } = stream
     stream.isConnected = true
-    if (stream.request.kind === 'ping') return this.#sendPing(stream, stream.request)
-    counters.add('memberlist.tcp.connect')
-    tasks.add(this.#sendRequest(stream, stream.request, clock.now))
+    if (request.kind === 'ping') return this.#sendPing(stream, request)
+    if (request.verify === undefined) return this.#startRequest(stream, request)
+    stream.deadlineAt = Number.POSITIVE_INFINITY
+    request.verify((error, findings) => {
+      if (!this.#open.has(id)) return
+      if (error === '') return this.#startRequest(stream, request)
+      this.#close(stream)
+      request.failed(error, findings)
+    })
   }
 
   #onData(id: number, bytes: Uint8Array): void {
@@ -432,9 +443,16 @@ export class TcpStreams {
     return true
   }
 
-  *#sendRequest(stream: Stream, request: StateRequest, connectedAt: number): Generator<void, void> {
+  #startRequest(stream: Stream, request: StateRequest): void {
+    const { counters, tasks, clock, settings } = this.#context
+    counters.add('memberlist.tcp.connect')
+    stream.deadlineAt = Math.min(stream.deadlineAt, clock.now + settings.tcpTimeout)
+    tasks.add(this.#sendRequest(stream, request, clock.now))
+  }
+
+  *#sendRequest(stream: Stream, request: StateRequest, startedAt: number): Generator<void, void> {
     const bytes = yield* request.write()
-    stream.deadlineAt = connectedAt + 2 * this.#context.settings.tcpTimeout
+    stream.deadlineAt = startedAt + 2 * this.#context.settings.tcpTimeout
     if (this.#open.get(stream.id) === stream) this.#write(stream, bytes)
   }
 

@@ -16,16 +16,11 @@ test('a stranger gets no state, and the seed is taken back', async (t) => {
   await seed.leave()
   await seed.shutdown()
   await eventually('the leave arrives', () => member.member('seed')?.status === 'left')
-  const tries = async () => (await member.stats()).gossip['folkmoot.rejoin.tries']
-  const wholeAttempt = async () => {
-    const before = await tries()
-    await eventually('a whole attempt has passed', async () => (await tries()) >= before + 2)
-  }
-  // A member in this process can bind between the seed's last ack and the push/pull that follows it.
-  await wholeAttempt()
 
   const stranger = await tolerantMember(t, { nodeName: 'stranger', bind, logger })
-  await wholeAttempt()
+  const tries = async () => (await member.stats()).gossip['folkmoot.rejoin.tries']
+  const before = await tries()
+  await eventually('a whole attempt has passed', async () => (await tries()) >= before + 2)
   assert.deepEqual([stranger.memberCount, member.member('stranger')], [1, undefined])
   await stranger.shutdown()
 
