@@ -445,10 +445,11 @@ export class SeedDialer {
     dial.state = 'open'
     dial.startedAt = this.#now
     dial.attempts += 1
-    const done = (error: string, { peerEntry = ABSENT, refusal, overload }: Findings) => {
+    const done = (error: string, { peerEntry = ABSENT, refusal, overload, isNameUnanswered }: Findings) => {
       if (dial.state !== 'open') return
       if (error === '') this.#reach(join, dial, peerEntry)
-      else if (overload === undefined || !this.#scheduleRetry(dial, overload))
+      // A Serf agent logs each ping for another name, and the next rejoin asks again anyway.
+      else if (overload === undefined || isNameUnanswered || !this.#scheduleRetry(dial, overload))
         this.#fail(join, dial, error, refusal === 'label' && dial.hasAcked ? 'busy' : refusal)
       this.#advance(join)
     }

@@ -69,7 +69,8 @@ export class PushPull {
     const verify = (done: Exchange['done']): void =>
       this.#streams.ping(ip, port, member, this.#context.settings.tcpTimeout, (error, findings) => {
         // A busy member may also close the connection without a response.
-        if (error === SILENT_CLOSE_MESSAGE) done('another member answers there', { overload: 'possible' })
+        if (error === SILENT_CLOSE_MESSAGE)
+          done('another member answers there', { overload: 'possible', isNameUnanswered: true })
         else done(error, findings)
       })
     return this.#streams.dial(ip, port, { ...this.#requestFor(ip, exchange), verify })

@@ -28,6 +28,8 @@ export interface Findings {
   refusal?: Refusal
   /** Set if a retry may succeed soon. */
   overload?: Overload
+  /** The ping for the expected name was closed without an ack, as a member with another name does. */
+  isNameUnanswered?: true
 }
 
 /** An outgoing push/pull. `done` is called once, with the error or an empty string. */

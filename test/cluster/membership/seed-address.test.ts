@@ -7,7 +7,7 @@ import { freshIp } from '../../support/networks/addresses.ts'
 
 const logger = { debug() {}, info() {}, warn() {}, error() {} }
 
-test('a stranger gets no state, and the seed is taken back', async (t) => {
+test('a stranger gets one ping for each attempt and no state, and the seed is taken back', async (t) => {
   const bind = `${freshIp()}:7946`
   const seed = await tolerantMember(t, { nodeName: 'seed', bind })
   const rejoin = { minInterval: 50, maxInterval: 100 }
@@ -17,10 +17,15 @@ test('a stranger gets no state, and the seed is taken back', async (t) => {
   await seed.shutdown()
   await eventually('the leave arrives', () => member.member('seed')?.status === 'left')
 
-  const stranger = await tolerantMember(t, { nodeName: 'stranger', bind, logger })
   const tries = async () => (await member.stats()).gossip['folkmoot.rejoin.tries']
-  const before = await tries()
-  await eventually('a whole attempt has passed', async () => (await tries()) >= before + 2)
+  const beforeStart = await tries()
+  const stranger = await tolerantMember(t, { nodeName: 'stranger', bind, logger })
+  const afterStart = await tries()
+  await eventually('two whole attempts have passed', async () => (await tries()) >= afterStart + 3)
+  // A Serf agent logs a warning for each of these pings. One attempt may have begun before the start.
+  const pings = (await stranger.stats()).gossip['drop.ping-for-another']
+  const attempts = (await tries()) - beforeStart + 1
+  assert.ok(pings >= 2 && pings <= attempts, `${pings} pings in ${attempts} attempts`)
   assert.deepEqual([stranger.memberCount, member.member('stranger')], [1, undefined])
   await stranger.shutdown()
 
