@@ -88,6 +88,8 @@ test('TestSerf_Join_Cancel: where both modules refuse every cluster the join fai
   ]
   await assert.rejects(s2.join([addressOf(s1)]), { code: 'ERR_JOIN_REFUSED', message: /Merge canceled/ })
   const { asked }: { asked: string[] } = await import(url)
+  // The seed answers before it judges the new member.
+  await until('both were asked', () => new Set(asked).size >= 2)
   assert.deepEqual([...new Set(asked)].sort(), ['s1', 's2'])
   assert.deepEqual([s1.memberCount, s2.memberCount], [1, 1], 'nobody but itself')
 })
