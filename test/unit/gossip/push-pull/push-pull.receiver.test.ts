@@ -101,3 +101,19 @@ test('closes its connections if the ping gets no response', () => {
   address.lone.advance(1_000)
   assert.deepEqual([address.openStreams, address.receiversOfState], [[], []])
 })
+
+test('gives the ping its whole timeout after a slow connect', () => {
+  const address = new Address()
+  address.lone.advance(8_000)
+  address.accept()
+  address.lone.advance(8_000)
+  address.answerPings()
+  assert.deepEqual(address.receiversOfState, ['peer'])
+})
+
+test('fails once if both connections are closed', () => {
+  const address = new Address()
+  address.accept()
+  address.passTo('nobody')
+  assert.equal(address.lone.stats()['memberlist.pushPullNode.count'], 1)
+})
