@@ -58,7 +58,8 @@ async function assertWorks(t: TestContext, flags: string[], files: Record<string
     await closed
   }
   assert.match(output, /RESULT counted/)
-  assert.doesNotMatch(output, /PROBLEM/)
+  // A busy machine can cause that one warning in any thread.
+  assert.doesNotMatch(output, /PROBLEM(?! \S+: this process is short of CPU time)/)
 }
 
 for (const threads of ['per-actor', 'one']) {
