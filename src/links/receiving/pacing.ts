@@ -11,6 +11,8 @@
  *   suspicion, which ends unless the next turns are as long as the estimates predict.
  *
  * Each start is then charged the estimate of its subscription. The estimates fade until the next long turn.
+ * If calls differ in cost, only a part of their work is visible. That part is too weak a sign to start
+ * the pacing, but it renews the estimates.
  */
 import type { Timed } from './shedding.ts'
 
@@ -37,6 +39,8 @@ const WATCH_MS = 1_000
 const MIN_LATE_TURN_FRACTION = 1 / 4
 /** The work of handlers is visible if it is this many times as long as the rest of the turn. */
 const VISIBLE_WORK_FACTOR = 1.5
+/** Paced handlers are still blamed if this share of a turn is visible, not counting the turn's longest gap. */
+const MIN_PACED_VISIBLE_SHARE = 1 / 4
 /** Calls have become cheap if their estimates are this many times as long as the turn that finished them. */
 const OVERESTIMATE_FACTOR = 1.5
 /** Other work in a turn must not crowd out handlers. They get `factor` times as long, for up to `maxMs` of it. */
@@ -71,10 +75,11 @@ export class Pacing {
   #weight = 0
   /** The turns since handlers were suspected. Undefined if their work is visible, or nothing is paced. */
   #suspicion: { turns: number; shortestMs: number } | undefined
-  #burstMs = LONG_TURN_MS
+  /** What handlers may do in a turn beyond `LONG_TURN_MS`, because the last turn had other work. */
+  #extraMs = 0
   /** When the thread will have done the work that was started, if the estimates are right. */
   #workEndsAt = 0
-  #turn = { beganAt: 0, finished: 0, visibleMs: 0, estimatedMs: 0, lateCalls: 0 }
+  #turn = { beganAt: 0, finished: 0, visibleMs: 0, estimatedMs: 0, lateCalls: 0, longestGapMs: 0 }
   #lastTurnMs = 0
   #running = 0
   #lastCallAt = 0
@@ -82,7 +87,7 @@ export class Pacing {
 
   /** How much later than its handler's end a paced response may leave, since it waits for the end of a turn. */
   get responseDelayMs(): number {
-    return this.#weight > 0 ? (2 * this.#burstMs) / WEIGHT.first : 0
+    return this.#weight > 0 ? (2 * (LONG_TURN_MS + this.#extraMs)) / WEIGHT.first : 0
   }
 
   /** Whether the thread was idle although starts are paced, as it is while all running calls wait for slow I/O. */
@@ -96,7 +101,8 @@ export class Pacing {
   }
 
   admits(now: number): boolean {
-    return this.owedMs(now) < this.#burstMs
+    // The extra time fades with the charges. Otherwise one long pause would both grant it and multiply it.
+    return this.owedMs(now) < LONG_TURN_MS + (this.#extraMs * this.#weight) / WEIGHT.first
   }
 
   needsTurns(now: number): boolean {
@@ -114,6 +120,7 @@ export class Pacing {
 
   onFinished(sample: CallSample, call: Timed, now: number): void {
     const gapMs = now - this.#lastFinishAt
+    this.#turn.longestGapMs = this.#longestGapMs(now)
     this.#running -= 1
     this.#lastCallAt = this.#lastFinishAt = now
     this.#turn.finished += 1
@@ -159,19 +166,29 @@ export class Pacing {
     return this.#costsMs.get(sample) ?? this.#defaultCostMs
   }
 
+  /** The longest time in this turn, until `now`, in which no call has finished. */
+  #longestGapMs(now: number): number {
+    return Math.max(this.#turn.longestGapMs, now - Math.max(this.#lastFinishAt, this.#turn.beganAt))
+  }
+
   #judge(turnMs: number, now: number): void {
     const { finished, visibleMs, lateCalls } = this.#turn
     const otherMs = Math.max(0, turnMs - visibleMs)
     const calls = this.#running + finished
-    const isVisible = visibleMs >= Math.max(LONG_TURN_MS, VISIBLE_WORK_FACTOR * otherMs)
+    const longestGapMs = this.#longestGapMs(now)
+    const fillsTurn = visibleMs >= VISIBLE_WORK_FACTOR * otherMs
+    const renewsPacing = this.#weight > 0 && visibleMs >= MIN_PACED_VISIBLE_SHARE * (turnMs - longestGapMs)
+    const isVisible = visibleMs >= LONG_TURN_MS && (fillsTurn || renewsPacing)
     const isHarmful =
       (lateCalls >= MIN_CALLS && turnMs >= LONG_TURN_MS) ||
       (turnMs >= HARMFUL_TURN.ms && calls >= HARMFUL_TURN.calls)
     if (isVisible && calls >= MIN_CALLS) this.#estimate(false, now)
     else if (this.#suspicion !== undefined) this.#testSuspicion(this.#suspicion, turnMs, now)
     else if (isHarmful) this.#estimate(true, now)
-    const extraMs = OTHER_WORK.factor * Math.min(otherMs, OTHER_WORK.maxMs)
-    this.#burstMs = LONG_TURN_MS + (this.#suspicion === undefined ? extraMs : 0)
+    // Only one gap counts as other work. The rest may be the hidden work of uneven calls, and if that
+    // earned them more starts, each turn would be longer than the last.
+    const extraMs = OTHER_WORK.factor * Math.min(otherMs, longestGapMs, OTHER_WORK.maxMs)
+    this.#extraMs = this.#suspicion === undefined ? extraMs : 0
   }
 
   /**
@@ -216,7 +233,7 @@ export class Pacing {
 
   /** Ends the counts of a turn. Its calls count with `factor` in later estimates. */
   #fadeSamples(factor: number, now: number): void {
-    this.#turn = { beganAt: now, finished: 0, visibleMs: 0, estimatedMs: 0, lateCalls: 0 }
+    this.#turn = { beganAt: now, finished: 0, visibleMs: 0, estimatedMs: 0, lateCalls: 0, longestGapMs: 0 }
     for (const sample of this.#samples) {
       sample.started *= factor
       sample.finished *= factor

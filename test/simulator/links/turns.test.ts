@@ -16,6 +16,8 @@ function batched(b: LinkProcess): () => Promise<void> {
   }
 }
 
+const randomOf = (b: LinkProcess): number => b.host.world.random.below(1_000) / 1_000
+
 type Handler = (b: LinkProcess) => () => Promise<unknown>
 
 /** The default timeout of a Kubernetes probe. */
@@ -87,6 +89,25 @@ for (const [when, handlerOf] of Object.entries({ ...VISIBLE, 'between two waits'
     assert.ok(tookMs < (1_000 * count) / CAPACITY / minShareOf(when), `${tookMs} ms in all`)
   })
 
+/** The cost of a call in ms, for a random number below 1. Each mean is 2 ms. */
+const UNEVEN_COSTS: Record<string, (random: number) => number> = {
+  'between 0 and 4 ms': (random) => 4 * random,
+  '11 ms for one call in ten': (random) => (random < 0.1 ? 11 : 1),
+  '21 ms for one call in twenty': (random) => (random < 0.05 ? 21 : 1),
+}
+
+for (const [name, costOf] of Object.entries(UNEVEN_COSTS))
+  test(`keeps its goodput and short turns in a long overload, if handlers cost ${name}`, async () => {
+    const { world, a, b } = await service()
+    b.subscribe('work', () => b.sleep(5).then(() => b.work(costOf(randomOf(b)))))
+    const outcomes = outcomesOf(world, offer(a, { perSecond: 2 * CAPACITY, seconds: 12 }))
+    let slowestCheck = () => Number.NaN
+    void world.sleep(5_000).then(() => (slowestCheck = watchHealth(b)))
+    const rate = goodput((await outcomes)[0], 5_000, 12_000)
+    assert.ok(slowestCheck() <= MAX_CHECK_MS, `${slowestCheck()} ms`)
+    assert.ok(rate >= 0.9 * CAPACITY, `${rate} a second`)
+  })
+
 test('answers health checks within 250 ms from the start, if the handler has `concurrency`', async () => {
   const { world, a, b } = await service()
   b.subscribe('work', betweenTwoWaits(b), { concurrency: 20 })
@@ -143,7 +164,7 @@ const APPLICATIONS: Record<string, (random: number) => [workMs: number, pauseMs:
 function keepBusy(b: LinkProcess, application: (typeof APPLICATIONS)[string]): void {
   void (async () => {
     for (;;) {
-      const [workMs, pauseMs] = application(b.host.world.random.below(1_000) / 1_000)
+      const [workMs, pauseMs] = application(randomOf(b))
       b.work(workMs)
       await b.sleep(pauseMs)
     }

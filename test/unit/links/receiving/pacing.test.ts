@@ -54,8 +54,8 @@ for (const [name, turn] of Object.entries({
   })
 
 for (const [name, turn, expected] of [
-  ['visible work of 2 ms for each call', { calls: 200, eachMs: 2 }, 42],
-  ['visible work of 20 ms for each call', { calls: 20, eachMs: 20 }, 10],
+  ['visible work of 2 ms for each call', { calls: 200, eachMs: 2 }, 39],
+  ['visible work of 20 ms for each call', { calls: 20, eachMs: 20 }, 7],
   ['a turn that has made requests late', { calls: 100, otherMs: 200, timeoutMs: 150 }, 36],
   ['a turn of a second', { calls: 500, otherMs: 1_000 }, 36],
 ] as const)
@@ -96,6 +96,14 @@ test('lets more visible work start in a turn that has other work too', () => {
   for (const loop of [alone, beside]) loop.turn({ calls: 100, eachMs: 2 })
   beside.turn({ otherMs: 100 })
   assert.ok(beside.starts() > 4 * alone.starts())
+})
+
+test('lets less than a second of work start after the process was paused for a second', () => {
+  const loop = new Loop()
+  loop.turn({ calls: 100, eachMs: 2 })
+  loop.turn({ calls: 20, eachMs: 2, otherMs: 1_000 })
+  const workMs = 2 * loop.starts()
+  assert.ok(workMs < 1_000, `${workMs} ms`)
 })
 
 for (const [name, turn, afterMs] of [
