@@ -54,9 +54,12 @@ export class Shedding {
     this.#deviationMs = last.#deviationMs
     this.#missedAt = last.#missedAt
     // Right after a miss, also keep the start rate: paced handlers start in groups, which can empty
-    // a backlog although the overload continues.
+    // a backlog although the overload continues. The open interval continues too, since the first
+    // starts of a group alone would give a rate that is far too low.
     if (now - last.#missedAt > MIN_INTERVAL.ms) return
     this.#since = last.#since
+    this.#intervalAt = last.#intervalAt
+    this.#starts = last.#starts
     this.#msPerStart = last.#msPerStart
     this.#lastMsPerStart = last.#lastMsPerStart
   }

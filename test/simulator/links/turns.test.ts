@@ -208,6 +208,18 @@ for (const costMs of [2, 30])
     assert.deepEqual(await tally(world, requests), { '': 1_000 })
   })
 
+test('stops refusing when an overload has ended, although many tasks keep the turns long', async () => {
+  const { world, a, b } = await service()
+  let workMs = 2
+  b.subscribe('work', () => b.sleep(5 + 100 * randomOf(b)).then(() => b.work(workMs)))
+  // As with 200 HTTP clients, a turn takes about 400 ms.
+  for (const _ of numbers(200)) keepBusy(b, (random) => [4 * random, 100 * randomOf(b)])
+  void world.sleep(3_000).then(() => (workMs = 0.01))
+  const [outcomes] = await outcomesOf(world, offer(a, { perSecond: 1_000, seconds: 9, timeout: 2_000 }))
+  assert.ok(resultsOf(outcomes).includes('full'))
+  assert.deepEqual(resultsOf(outcomes.filter(({ sentAt }) => sentAt >= 6_000)), ['ok'])
+})
+
 test('gives synchronous handlers their share of a thread that the application keeps busy', async () => {
   const { world, a, b } = await service()
   b.subscribe('work', () => b.work(5))
