@@ -143,26 +143,36 @@ const drain: Episode = async (processes, seconds) => {
   ]
 }
 
-/** Requests, and then a backlog of published messages, for a handler that works after an `await`. */
-const asyncWork: Episode = async (processes, seconds) => {
-  const [responder, caller] = await processes.start({ responder: {}, caller: {} })
-  await responder.call('serve', { topic: TOPIC, work: 'await' })
-  const costMs = 2
-  const count = (seconds * 1_000) / costMs
-  const load = async () => {
-    const requests = traffic({ perSecond: (4 * 1_000) / costMs }, { costsMs: [costMs] })
-    const [, calls] = await sending([[caller, requests]], () => finishes(responder, UNPACED_CALLS + count))
-    await Promise.all([
-      finishes(responder, count),
-      caller.call('publish', ['responder'], [TOPIC], count, 200, costMs),
-    ])
-    return calls
+const WORK_MS = 2
+
+/**
+ * A load of `count` calls for a handler that works after an `await`. Each load has its own episode,
+ * since the pacing fades on an idle member, and the first calls of a second load would be unpaced again.
+ */
+function asyncWork(load: (responder: Member, caller: Member, count: number) => Promise<Call[]>): Episode {
+  return async (processes, seconds) => {
+    const [responder, caller] = await processes.start({ responder: {}, caller: {} })
+    await responder.call('serve', { topic: TOPIC, work: 'await' })
+    const loaded = load(responder, caller, UNPACED_CALLS + (seconds * 1_000) / WORK_MS)
+    const [calls, slowest] = await Promise.all([loaded, slowestCheck(responder.healthPort, loaded)])
+    const { runs, maxTurnWorkMs } = await responder.call('report')
+    return [...rules.loopTurns(maxTurnWorkMs, slowest), ...rules.cleanFailures(calls, runs)]
   }
-  const loaded = load()
-  const [calls, slowest] = await Promise.all([loaded, slowestCheck(responder.healthPort, loaded)])
-  const { runs, maxTurnWorkMs } = await responder.call('report')
-  return [...rules.loopTurns(maxTurnWorkMs, slowest), ...rules.cleanFailures(calls, runs)]
 }
+
+const asyncRequests = asyncWork(async (responder, caller, count) => {
+  const requests = traffic({ perSecond: (4 * 1_000) / WORK_MS }, { costsMs: [WORK_MS] })
+  const [, calls] = await sending([[caller, requests]], () => finishes(responder, count))
+  return calls
+})
+
+const asyncMessages = asyncWork(async (responder, caller, count) => {
+  await Promise.all([
+    finishes(responder, count),
+    caller.call('publish', ['responder'], [TOPIC], count, 200, WORK_MS),
+  ])
+  return []
+})
 
 /** Its requests have no deadline, so they are not shed. */
 const oldCaller: Episode = async (processes, seconds) => {
@@ -261,7 +271,8 @@ export const OVERLOAD_EPISODES = {
   'ten times the capacity': overloadOf(10, 70),
   'mixed costs': mixedCosts,
   'a drain': drain,
-  'work after an await': asyncWork,
+  'work after an await': asyncRequests,
+  'messages for work after an await': asyncMessages,
 } satisfies Record<string, Episode>
 
 export const RELEASE_EPISODES = {
