@@ -20,8 +20,8 @@ const skip = withoutNamespaces || withoutSerf || withoutReleased
 const SPREAD_MS = IS_RELEASE ? 5_000 : 2_000
 /** The released versions in the clusters, oldest first. */
 const VERSIONS: readonly Release[] = IS_RELEASE
-  ? ['0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0']
-  : ['0.3.0', '0.6.0']
+  ? ['0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0']
+  : ['0.3.0', '0.7.0']
 
 const nameOf = ({ namespace }: Machine) => namespace
 
@@ -93,7 +93,7 @@ describe('released versions', { concurrency: 2, skip }, () => {
 
   test('replaces released members with default settings', async (t) => {
     const network = new VirtualNetwork(t)
-    const releases = IS_RELEASE ? [...VERSIONS, '0.6.0' as const] : VERSIONS
+    const releases = IS_RELEASE ? [...VERSIONS, '0.7.0' as const] : VERSIONS
     const machines = releases.map(() => network.addRouted())
     const started: SerfAgent[] = []
     const start = async (program: Program, number: number, seed?: Machine) => {
