@@ -423,7 +423,7 @@ export class TcpStreams {
       )
         return void this.#open.delete(id)
     } else {
-      this.#write(stream, writeStream(writeAck(ping.seqNo, null, true), framing, 'reply'))
+      this.#write(stream, writeStream(writeAck(ping.seqNo, null, { watch: true }), framing, 'reply'))
       // A member that has given up on this response has already sent its reason for closing.
       if (ping.watch && !reader?.hasTrailingBytes && this.#watch(stream, toLatin(ping.sourceNode))) return
     }

@@ -26,7 +26,7 @@ function check(lone: LoneDetector, row = 1, isExitLikely = false): void {
 
 function answerOverTcp(lone: LoneDetector, isWatched = false): void {
   const seqNo = lone.dialled.at(-1)?.seqNo ?? 0
-  lone.mail({ type: 'ping-stream-data', seqNo, bytes: writeAck(seqNo, null, isWatched) })
+  lone.mail({ type: 'ping-stream-data', seqNo, bytes: writeAck(seqNo, null, { watch: isWatched }) })
 }
 
 function refuse(lone: LoneDetector): void {

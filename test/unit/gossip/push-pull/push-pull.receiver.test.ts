@@ -48,7 +48,7 @@ class Address {
       if (textOf(ping.node) !== this.#owners.get(stream)) this.#close(stream)
       else
         lone.gossip.receive(
-          { type: 'stream-data', stream, bytes: writeAck(ping.seqNo, null, true) },
+          { type: 'stream-data', stream, bytes: writeAck(ping.seqNo, null, { watch: true }) },
           lone.now,
         )
     }
