@@ -113,10 +113,11 @@ export class DetectorCommands {
   }
 
   #report(): Report {
-    const { counters, probeList } = this.#context
+    const { counters, probeList, lateness } = this.#context
     const { awareness, indirectPings, pathStats, pathMtu, coordinates, mainThread } = this.#parts
     return counters.report({
       'memberlist.health.score': awareness.score,
+      'extra-wait-ms': Math.round(lateness.slackMs),
       'ring.peers': probeList.peers,
       'ring.size': probeList.size,
       'relay.pending': indirectPings.size,

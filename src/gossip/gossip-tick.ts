@@ -14,7 +14,7 @@ import { ByteBuffer } from '../util/byte-buffer.ts'
 import { packetsOf } from './broadcast/broadcasts.ts'
 import { ExtraRounds, type Shares } from './broadcast/extra-rounds.ts'
 import { Receivers } from './broadcast/receivers.ts'
-import { type GossipContext, isUnderStress } from './context.ts'
+import type { GossipContext } from './context.ts'
 import type { GossipEnvironment } from './environment.ts'
 import type { Announcer } from './membership/announcer.ts'
 import { isActive, NODE_STATE } from './table/protocol-rules.ts'
@@ -49,7 +49,7 @@ export class GossipTicker {
 
   /** Under stress, the news of other members waits for the ticks. */
   #extraRoundAt(shares: Shares): number {
-    const isDeferred = shares.own === 0 && isUnderStress(this.#context)
+    const isDeferred = shares.own === 0 && this.#context.stress.isHigh
     return isDeferred ? Number.POSITIVE_INFINITY : this.#extraRounds.nextAt(shares)
   }
 
@@ -67,9 +67,9 @@ export class GossipTicker {
   }
 
   #tick(): void {
-    const { broadcasts, lateness, clock, settings, counters } = this.#context
+    const { broadcasts, stress, clock, settings, counters } = this.#context
     const startedAt = this.#environment.stopwatch()
-    const isLate = lateness.slackMs > 0
+    const { isLate } = stress
     const maySkip = clock.now < this.#packetsSentAt + MAX_COLLECTING_INTERVALS * settings.gossipInterval
     this.#planNext()
     if (isLate && maySkip && broadcasts.hasOnlyFewArrivals) return

@@ -1,6 +1,6 @@
 /**
  * How late the recent turns of an actor were. On a saturated machine responses are late too, and each
- * retry or suspicion adds to the load. So a late member waits longer, and sends less.
+ * retry or suspicion adds to the load. So a late member waits longer, and sends less: see `stress.ts`.
  */
 
 /** Timers are this late on an idle machine too. */
@@ -20,6 +20,10 @@ export class Lateness {
   constructor(clock: { readonly now: number }, probeInterval: number) {
     this.#clock = clock
     this.#maxSlackMs = MAX_SLACK_INTERVALS * probeInterval
+  }
+
+  get isLate(): boolean {
+    return this.slackMs > 0
   }
 
   /** The additional time that a round trip may take now. 0 for a punctual actor. */

@@ -175,7 +175,7 @@ export class Checks implements TimedPart {
    */
   tryPorts(peer: Peer): void {
     const { probeList, lateness } = this.#context
-    if (probeList.peers > MAX_PORT_TEST_MEMBERS || lateness.slackMs > 0) return
+    if (probeList.peers > MAX_PORT_TEST_MEMBERS || lateness.isLate) return
     const { row, instance } = peer
     const tried = this.#portTests.get(row)
     const isEnough = tried?.instance === instance && tried.times >= MAX_PORT_TESTS

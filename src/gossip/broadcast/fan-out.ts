@@ -14,9 +14,8 @@
  * higher. But a missed member would wait for a tick, so receivers whose probes have seen loss
  * ignore the flag and forward the broadcast immediately.
  */
+import { isLargeCluster } from '../../util/stress.ts'
 
-/** The members that get their own packet, besides the sender. */
-export const MAX_FAN_OUT = 32
 /**
  * The share of a packet that older messages may fill. With more of them, rounds of gossip carry
  * several new messages each, and need fewer packets.
@@ -31,5 +30,6 @@ export interface Backlog {
 
 /** `others`: the members besides this one. `receivers`: those that a gossip round reaches. */
 export function isWorthFanOut(others: number, receivers: number, { unsent, older }: Backlog): boolean {
-  return others > receivers && others <= MAX_FAN_OUT && unsent > 0 && unsent <= 1 && older <= MAX_BACKLOG_FILL
+  if (others <= receivers || isLargeCluster(others + 1)) return false
+  return unsent > 0 && unsent <= 1 && older <= MAX_BACKLOG_FILL
 }

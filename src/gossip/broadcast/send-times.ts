@@ -48,13 +48,14 @@ interface Plan {
   readonly inExtraRound: Choice['addedBy']
 }
 
-const ALWAYS = Number.POSITIVE_INFINITY
-const NEVER = Number.NEGATIVE_INFINITY
+// Results of `addedBy`.
+const EVERY_MESSAGE = Number.POSITIVE_INFINITY
+const NO_MESSAGE = Number.NEGATIVE_INFINITY
 const NONE: Early = { receivers: 0, youngUntil: 0 }
 
 /** All messages, in a packet for one member, as in memberlist. */
-export const ANY: Choice = { round: 'tick', addedBy: () => ALWAYS, receivers: 1 }
-const UNSENT: Choice['addedBy'] = (sends) => (sends === 0 ? ALWAYS : NEVER)
+export const ANY: Choice = { round: 'tick', addedBy: () => EVERY_MESSAGE, receivers: 1 }
+const UNSENT: Choice['addedBy'] = (sends) => (sends === 0 ? EVERY_MESSAGE : NO_MESSAGE)
 
 /** One send in this many waits for a tick. */
 const LATE_SEND_DIVISOR = 4
@@ -105,7 +106,7 @@ export class SendTimes {
     const known = this.#plans.get(limit)
     if (known !== undefined) return known
     const early = this.#earlySends(limit, others)
-    const inExtraRound = (sends: number) => (sends < early.youngUntil ? ALWAYS : NEVER)
+    const inExtraRound = (sends: number) => (sends < early.youngUntil ? EVERY_MESSAGE : NO_MESSAGE)
     const plan = { early, atTick: this.#choiceAtTick(early, others), inExtraRound }
     this.#plans.set(limit, plan)
     return plan
@@ -128,7 +129,9 @@ export class SendTimes {
     if (youngUntil === 0) return ANY
     const atTick = this.#atTick(others)
     const addedBy = (sends: number) =>
-      sends < atTick ? ALWAYS : this.#clock.now - this.#settings.gossipInterval * Math.floor(sends / atTick)
+      sends < atTick
+        ? EVERY_MESSAGE
+        : this.#clock.now - this.#settings.gossipInterval * Math.floor(sends / atTick)
     return { round: 'tick', addedBy, receivers: 1 }
   }
 

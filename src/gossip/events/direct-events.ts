@@ -12,11 +12,11 @@
  */
 import type { TimedPart } from '../../mail/actor.ts'
 import { Fifo } from '../../util/fifo.ts'
+import { isLargeCluster } from '../../util/stress.ts'
 import { COMPOUND } from '../../wire/framing/framing.ts'
 import { makeCompound } from '../../wire/framing/packet.ts'
 import { FAN_OUT_FLAG } from '../../wire/messages/fan-out-flag.ts'
 import { advertisesLinks } from '../../wire/messages/link-opener.ts'
-import { MAX_FAN_OUT } from '../broadcast/fan-out.ts'
 import type { GossipContext } from '../context.ts'
 import type { MemberTable } from '../table/member-table.ts'
 
@@ -115,7 +115,7 @@ export class DirectEvents implements TimedPart {
 
   #listReceivers(): number[] {
     const { members, self, settings, clock } = this.#context
-    const isSmall = members.aliveCount - 1 <= MAX_FAN_OUT
+    const isSmall = !isLargeCluster(members.aliveCount)
     if (!isSmall || settings.extraGossipRounds === 0 || clock.now < this.#lossyUntil) return []
     const rows = members.activeRowsExcept(self.row)
     return rows.every((row) => hasLinks(members, row)) ? rows : []

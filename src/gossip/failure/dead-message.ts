@@ -24,7 +24,7 @@ export interface DeadMessageFacts {
   /** The member has not answered the final check of this node. */
   readonly hasFailedFinalCheck: boolean
   /** Only some members run the final check of a suspect in time. */
-  readonly isLargeCluster: boolean
+  readonly sharesChecks: boolean
   readonly isUnderStress: boolean
 }
 
@@ -32,10 +32,10 @@ export interface DeadMessageFacts {
 export type Treatment = 'apply' | 'check' | 'suspect'
 
 export function treatmentOf(facts: DeadMessageFacts): Treatment {
-  const { isLeaving, isNewProcess, isNameContested, isAccuserCredible, isLargeCluster } = facts
+  const { isLeaving, isNewProcess, isNameContested, isAccuserCredible, sharesChecks } = facts
   // Under stress, a live member can miss a short check, and the checks of all members add to the load.
   const isDoubtful = facts.exit === 'none' && !isAccuserCredible && !isLeaving
-  if (isDoubtful && isLargeCluster && facts.isUnderStress) return 'suspect'
+  if (isDoubtful && sharesChecks && facts.isUnderStress) return 'suspect'
   // That incarnation may belong to another process that claims the name.
   if (facts.isUnknownIncarnation && !isLeaving) return 'check'
   if (isLeaving && !isNewProcess) return 'apply'
@@ -43,6 +43,6 @@ export function treatmentOf(facts: DeadMessageFacts): Treatment {
   if (facts.hasFailedFinalCheck) return 'apply'
   // The accuser may have checked another process with this name.
   if (isNewProcess || isNameContested) return 'check'
-  // A large cluster relies on the accuser's own check.
-  return isLargeCluster && isAccuserCredible && facts.isSuspicionEstablished ? 'apply' : 'check'
+  // Members that share checks rely on the accuser's own check.
+  return sharesChecks && isAccuserCredible && facts.isSuspicionEstablished ? 'apply' : 'check'
 }

@@ -32,12 +32,10 @@ export class LoneSuspicions implements TimedPart {
   }
 
   wake(): void {
-    const { clock, self, broadcasts, lateness } = this.#context
+    const { clock, self, stress } = this.#context
     if (clock.now < this.wakeAt) return
     this.#askedAt = clock.now
-    // During a burst of arrivals, or while this process is short of CPU time and has many suspects,
-    // refutations are probably just slow, and the requests would add to the load.
-    if (broadcasts.churn.isBurst || (lateness.slackMs > 0 && broadcasts.churn.hasManySuspects)) return
+    if (stress.skipsLoneRequests) return
     const rows = this.#suspicions.unconfirmedOf(self.key, this.#waitMs, clock.now)
     for (const row of rows.slice(0, MAX_REQUESTS_PER_ROUND)) {
       // A suspicion that came from a push/pull is not gossiped, so the suspect must be told directly.

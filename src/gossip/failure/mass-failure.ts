@@ -6,8 +6,10 @@
  *     evidence that two members have exited     a round of checks   `verdict.ts` decides
  *     a probe fails, and relays are silent too  a roll call         silent members fail, on this node only
  */
+
 import type { TimedPart } from '../../mail/actor.ts'
 import { backoffDelay } from '../../util/backoff.ts'
+import { STOPPED_INTERVALS } from '../../util/stress.ts'
 import { NEVER } from '../../util/time.ts'
 import type { GossipContext } from '../context.ts'
 import { NODE_STATE } from '../table/protocol-rules.ts'
@@ -27,8 +29,6 @@ const MAX_ROUND_MEMBERS = 64
 const MIN_ROLL_CALL_MEMBERS = 4
 /** Probe intervals between two roll calls. */
 const ROLL_CALL_PAUSE_INTERVALS = 5
-/** A step that is this many probe intervals late ends the roll call: the process was suspended. */
-const STOPPED_INTERVALS = 3
 /**
  * Probe intervals for which this node still counts as isolated after an unanswered roll call, so
  * that pending final checks can finish.

@@ -7,7 +7,7 @@
  *     evidence of an exit       the evidence is dropped        `verdict.ts` decides
  *     `cluster.probe()`         `alive`                        counts as evidence
  *
- * The final check is the one at the end of a suspicion. In a large cluster, only the accusers and
+ * The final check is the one at the end of a suspicion. Above 16 members, only the accusers and
  * watchers of a suspect run it without delay. The other members wait for their dead message or a
  * refutation, and check only if neither arrives. `dead-message.ts` decides which dead
  * messages need a check.
@@ -23,10 +23,11 @@ import type { ToGossip } from '../../mail/mail.ts'
 import { fromLatin, toLatin } from '../../util/bytes.ts'
 import { DeadlineHeap } from '../../util/deadline-heap.ts'
 import { Throttle } from '../../util/rate-limits.ts'
+import { sharesChecks } from '../../util/stress.ts'
 import { NEVER } from '../../util/time.ts'
 import { formatIp } from '../../wire/address.ts'
 import { Claim, EVIDENCE, readSuspect } from '../../wire/messages/claim.ts'
-import { type GossipContext, isUnderStress } from '../context.ts'
+import type { GossipContext } from '../context.ts'
 import { hasLinks } from '../events/direct-events.ts'
 import type { Announcer } from '../membership/announcer.ts'
 import type { Membership } from '../membership/membership.ts'
@@ -53,9 +54,7 @@ import { maySuspect, type Observations, UNWATCHED_REFUSAL_MS, verdictOn } from '
 import { followers, WATCHERS_PER_MEMBER } from './watch-ring.ts'
 import type { Watchers } from './watchers.ts'
 
-/** Up to this cluster size, every member runs the final check of a suspect in time. */
-const MAX_CHECKING_MEMBERS = 16
-/** In a larger cluster, most members postpone it by this many probe intervals. */
+/** Where members share checks, most postpone the final check by this many probe intervals. */
 const FINAL_CHECK_DELAY_INTERVALS = 4
 /** The time that a member has for a restart that it has announced. */
 const RESTART_GRACE_MS = 5_000
@@ -387,7 +386,7 @@ export class Suspects implements TimedPart {
     const { members, self, clock, settings, lateness } = this.#context
     const suspect = this.#open(row)
     const isChecker =
-      members.aliveCount <= MAX_CHECKING_MEMBERS ||
+      !sharesChecks(members.aliveCount) ||
       this.#watchers.watched.has(row) ||
       this.#membership.suspicions.isAccuser(row, self.key)
     const delayMs = isChecker
@@ -398,7 +397,7 @@ export class Suspects implements TimedPart {
   }
 
   #continueFinalCheck(suspect: Suspect, check: FinalCheck): void {
-    const { clock, counters, broadcasts, lateness } = this.#context
+    const { clock, counters, stress, lateness } = this.#context
     const { row } = suspect
     // The suspicion was postponed, so it needs a new check when it ends.
     if (!this.#membership.suspicions.isFinalCheckDue(row, clock.now)) {
@@ -412,9 +411,7 @@ export class Suspects implements TimedPart {
         : this.#membership.declareDead(row)
     }
     if (clock.now < check.requestAt) return
-    check.requestAt = broadcasts.churn.hasManySuspects
-      ? NEVER
-      : clock.now + this.#requestIntervalMs + lateness.slackMs
+    check.requestAt = stress.hasManySuspects ? NEVER : clock.now + this.#requestIntervalMs + lateness.slackMs
     this.#requests.send(row)
     if (check.state !== 'planned') return
     check.state = 'unanswered'
@@ -451,8 +448,8 @@ export class Suspects implements TimedPart {
       isNameContested: this.#conflicts.isContested(row),
       isSuspicionEstablished: suspicions.isEstablished(row, clock.now),
       hasFailedFinalCheck: clock.now >= checkEndsAt + this.#checkSlackMs,
-      isLargeCluster: members.aliveCount > MAX_CHECKING_MEMBERS,
-      isUnderStress: isUnderStress(this.#context),
+      sharesChecks: sharesChecks(members.aliveCount),
+      isUnderStress: this.#context.stress.isHigh,
     }
   }
 

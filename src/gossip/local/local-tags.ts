@@ -7,8 +7,8 @@
  */
 import { BroadcastTimeout, ClusterLeft, TagsTooLarge } from '../../errors/errors.ts'
 import { maxTagsBytes } from '../../options/encryption.ts'
+import { isLargeCluster } from '../../util/stress.ts'
 import { encodeTags } from '../../wire/tags.ts'
-import { MAX_FAN_OUT } from '../broadcast/fan-out.ts'
 import type { GossipContext } from '../context.ts'
 import type { GossipEnvironment } from '../environment.ts'
 import type { Announcer } from '../membership/announcer.ts'
@@ -153,7 +153,7 @@ export class LocalTags {
   }
 
   get #isSmallCluster(): boolean {
-    return this.#context.members.aliveCount - 1 <= MAX_FAN_OUT
+    return !isLargeCluster(this.#context.members.aliveCount)
   }
 
   /** Keeps the tags of the application, also for a restart after a crash. */

@@ -108,12 +108,12 @@ export class AntiEntropy {
 
   /** A member is new, has returned, or has restarted. */
   onArrival(): void {
-    const { clock, broadcasts, lateness } = this.#context
+    const { clock, stress, lateness } = this.#context
     if (this.#interval === 0) return
     this.#retriesLeft = MAX_EXTRA_RETRIES
-    if (broadcasts.churn.isBurst) this.#extras = Math.max(this.#extras, MIN_PUSH_PULLS_AFTER_BURST)
+    if (stress.isBurst) this.#extras = Math.max(this.#extras, MIN_PUSH_PULLS_AFTER_BURST)
     const since = clock.now - GAP_SIGN_WINDOW_MS - lateness.slackMs
-    if (broadcasts.churn.areGapsLikely || this.#syncedAt > since) this.#planExtra()
+    if (stress.areGapsLikely || this.#syncedAt > since) this.#planExtra()
   }
 
   wake(): void {

@@ -35,7 +35,6 @@ const BY_REASON: Record<string, string[]> = {
     'OutgoingQueries.#lastId',
     'Prober.#packetsRead',
     'Prober.#tickAt',
-    'PushPull.#lastKnown',
     'Snapshot.#lines',
     'Snapshot.#size',
     'TcpStreams.#dialled',

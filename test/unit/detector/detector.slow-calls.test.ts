@@ -205,7 +205,7 @@ test('uses no thread pool under load', async (t) => {
     socket.send(writePing({ seqNo, node, ...source }), port, '127.0.0.1')
     if (seqNo % 100 === 0) await sleep(2)
   }
-  // The peer never answers, so the detector also asks helpers and dials TCP.
+  // The peer never answers, so the detector also asks relays and dials TCP.
   for (const endsAt = performance.now() + 30_000; performance.now() < endsAt; await sleep(100)) {
     worker.postMessage('count')
     const [{ kinds, stats }] = await once(worker, 'message')

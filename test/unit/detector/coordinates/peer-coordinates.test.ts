@@ -87,7 +87,7 @@ test('forgets the coordinate of a peer with its member', () => {
   const lone = new LoneDetector({ tcpFallbackPings: false })
   lone.peers(1)
   answer(lone, writeCoordinate(COORDINATE), 700)
-  assert.equal(lone.stats().coordinates, 0, 'the ping had been given up for the helpers')
+  assert.equal(lone.stats().coordinates, 0, 'the ping had been given up for the relays')
   answer(lone, writeCoordinate(COORDINATE))
   lone.peer(1, 'gone')
   assert.deepEqual(

@@ -60,10 +60,10 @@ test('finds a member gone soon after its port has refused, if no ack comes', () 
   assert.deepEqual(results(one), ['1 refused'])
   const sent = one.sent()
   assert.ok(sent.filter(({ type }) => type === MESSAGE.ping).length >= 3, 'one ping may be lost')
-  assert.ok(sent.filter(({ type }) => type === MESSAGE.indirectPing).length >= 3, 'helpers are asked')
+  assert.ok(sent.filter(({ type }) => type === MESSAGE.indirectPing).length >= 3, 'relays are asked')
 })
 
-test('asks helpers twice if no ack arrives', () => {
+test('asks relays twice if no ack arrives', () => {
   const one = lone()
   check(one)
   one.advance(2_100)
@@ -95,7 +95,7 @@ test('reports whether the member has confirmed over TCP that it is watched', () 
   }
 })
 
-test('takes an ack of a helper after a refusal, since firewalls refuse for live members', () => {
+test('takes an ack of a relay after a refusal, since firewalls refuse for live members', () => {
   const one = lone()
   check(one)
   refuse(one)

@@ -52,7 +52,7 @@ test('gives a reader each acknowledged ping', () => {
   assert.equal(told(lone)?.pings.length, 2)
 })
 
-test('leaves out late acks and acks through helpers', () => {
+test('leaves out late acks and acks through relays', () => {
   const lone = new LoneDetector()
   lone.peers(3)
   ask(lone, { type: 'next-pings', reader: 1 })

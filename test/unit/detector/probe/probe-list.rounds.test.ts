@@ -97,7 +97,7 @@ test('ignores late updates about an earlier member of a row', () => {
   assert.equal(ring.peers, 0, 'nobody goes twice')
 })
 
-test('finds helpers among many suspects', () => {
+test('finds relays among many suspects', () => {
   const ring = ringOf(2_000, 5)
   for (let row = 0; row < 1_998; row++) tell(ring, row, 'suspect')
   for (let i = 0; i < 200; i++) {

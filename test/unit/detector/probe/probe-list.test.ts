@@ -1,4 +1,4 @@
-/** The probe list: the choice of helpers, and names. */
+/** The probe list: the choice of relays, and names. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ProbeList } from '../../../../src/detector/probe/probe-list.ts'
@@ -22,16 +22,16 @@ function ringOf(count: number, seed = 1): ProbeList {
   return ring
 }
 
-test('always finds the only possible helper', () => {
+test('always finds the only possible relay', () => {
   const ring = ringOf(2)
   for (let i = 0; i < 100_000; i++) {
-    const helpers = ring.randomAlive(3, 1)
-    assert.equal(helpers.length, 1)
-    assert.equal(helpers[0].row, 2)
+    const relays = ring.randomAlive(3, 1)
+    assert.equal(relays.length, 1)
+    assert.equal(relays[0].row, 2)
   }
 })
 
-test('chooses all helpers equally often', () => {
+test('chooses all relays equally often', () => {
   const ring = ringOf(20)
   const counts = new Map<number, number>()
   const draws = 20_000

@@ -7,7 +7,7 @@ import { LoneDetector } from '../../../support/actors/detector-alone.ts'
 
 const JUNK = Uint8Array.of(MESSAGE.user, 1)
 
-/** A detector that has asked helpers about its only peer, 10 ms before the end of the probe. */
+/** A detector that has asked relays about its only peer, 10 ms before the end of the probe. */
 function nearlyDone() {
   const lone = new LoneDetector({ tcpFallbackPings: false })
   lone.peers(1)
@@ -66,7 +66,7 @@ test('delays a result by probeTimeout at most in a flood of packets', () => {
   }
 })
 
-test('asks no helpers while the ack waits in the socket', () => {
+test('asks no relays while the ack waits in the socket', () => {
   const lone = new LoneDetector()
   lone.peers(4)
   const [{ seqNo, to }] = lone.nextProbe()
@@ -117,7 +117,7 @@ test('reports a peer whose ping could not be sent', () => {
   assert.deepEqual([lone.failed.length, lone.health], [1, 1])
 })
 
-test('counts no more nacks than helpers', () => {
+test('counts no more nacks than relays', () => {
   const { lone, seqNo } = nearlyDone()
   for (let i = 0; i < 100; i++) lone.receive(writeNack(seqNo))
   lone.receive(writeNack(seqNo + 1))
@@ -146,3 +146,17 @@ test('ends a probe at most 15 intervals and three turns later, however late its 
   const tookMs = failedProbeMs(2_500)
   assert.ok(tookMs <= 16_000 + 3 * 2_500, `${tookMs} ms`)
 })
+
+for (const [peers, roundTripMs, isLate] of [
+  [40, 400, false],
+  [40, 700, true],
+  [32, 700, false],
+] as const)
+  test(`waits ${isLate ? 'longer' : 'as usual'} after one of ${peers} peers has taken ${roundTripMs} ms for its ack`, () => {
+    const lone = new LoneDetector({ tcpFallbackPings: false })
+    lone.peers(peers)
+    const [{ seqNo, to }] = lone.nextProbe()
+    lone.advance(roundTripMs)
+    lone.receive(writeAck(seqNo, null), to.split(':')[0])
+    assert.equal(lone.stats()['extra-wait-ms'] > 0, isLate)
+  })

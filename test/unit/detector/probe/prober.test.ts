@@ -36,13 +36,13 @@ test('sends a ping with the address for the ack', () => {
   assert.equal(lone.health, 0)
 })
 
-test('asks helpers and pings over TCP when no ack comes', () => {
+test('asks relays and pings over TCP when no ack comes', () => {
   const { lone, seqNo, to } = probing({}, 5)
   lone.advance(510)
   const asked = lone.sent().filter(({ type }) => type === MESSAGE.indirectPing)
   assert.equal(asked.length, 3)
-  for (const { indirect, to: helper } of asked) {
-    assert.notEqual(helper, to)
+  for (const { indirect, to: relay } of asked) {
+    assert.notEqual(relay, to)
     assert.deepEqual(
       [indirect?.seqNo, indirect?.nack, `${indirect?.targetIp}:${indirect?.port}`],
       [seqNo, true, to],
@@ -127,37 +127,37 @@ test('waits longer for an answer with a poor health score', () => {
   assert.ok(lone.stats()['memberlist.degraded.probe'] > 0)
 })
 
-test('ends a longer wait with the nack of a helper, which it asks again next time', () => {
+test('ends a longer wait with the nack of a relay, which it asks again next time', () => {
   const lone = new LoneDetector({ tcpFallbackPings: false })
   for (let i = 0; i < 20; i++) lone.mail({ type: 'refuted' })
   lone.peers(9)
-  const helpersOf = () => lone.sent().flatMap(({ type, to }) => (type === MESSAGE.indirectPing ? [to] : []))
+  const relaysOf = () => lone.sent().flatMap(({ type, to }) => (type === MESSAGE.indirectPing ? [to] : []))
   const probe = () => {
     // What comes first may belong to a probe that began before.
     let [{ type, seqNo, to }] = lone.nextProbe()
     while (type !== MESSAGE.ping) [{ type, seqNo, to }] = lone.nextProbe()
     lone.advance(510)
-    return { seqNo, to, helpers: helpersOf() }
+    return { seqNo, to, relays: relaysOf() }
   }
   const first = probe()
-  const [helper] = first.helpers
+  const [relay] = first.relays
   lone.advance(490)
   lone.receive(writeNack(first.seqNo), '10.9.9.9')
   lone.advance(200)
   assert.deepEqual(lone.failed, [], 'a nack of somebody who was not asked says nothing')
-  lone.receive(writeNack(first.seqNo), helper.split(':')[0])
+  lone.receive(writeNack(first.seqNo), relay.split(':')[0])
   lone.advance(90)
   assert.deepEqual(lone.failed, [])
   lone.advance(30)
   assert.equal(lone.failed.length, 1)
   for (let i = 0; i < 5; i++) {
-    const { seqNo, to, helpers } = probe()
-    if (to === helper) {
+    const { seqNo, to, relays } = probe()
+    if (to === relay) {
       lone.receive(writeAck(seqNo, null), to.split(':')[0])
       continue
     }
-    assert.ok(helpers.includes(helper))
-    lone.receive(writeNack(seqNo), helper.split(':')[0])
+    assert.ok(relays.includes(relay))
+    lone.receive(writeNack(seqNo), relay.split(':')[0])
     lone.advance(600)
   }
 })
@@ -180,7 +180,7 @@ test('asks each peer only for what its protocol has', () => {
   )
 })
 
-test('asks helpers at once when the ping cannot be sent', () => {
+test('asks relays at once when the ping cannot be sent', () => {
   const { lone, seqNo } = probing({}, 4)
   lone.mail({ type: 'refuted' })
   lone.mail({ type: 'unsent', seqNo })
@@ -266,8 +266,8 @@ test('accepts an ack from an unknown address with a warning', () => {
   lone.peers(2)
   const [{ seqNo, to }] = lone.nextProbe()
   lone.advance(600)
-  const helper = to.startsWith('10.0.0.1:') ? '10.0.0.2' : '10.0.0.1'
-  lone.receive(writeAck(seqNo, null), helper)
+  const relay = to.startsWith('10.0.0.1:') ? '10.0.0.2' : '10.0.0.1'
+  lone.receive(writeAck(seqNo, null), relay)
   assert.equal(lone.stats()['ack.unexpected-source'], undefined)
   assert.equal(lone.stats()['paths.impaired'], 1)
   const [next] = lone.nextProbe()
@@ -306,7 +306,7 @@ test('switches off suspicions in pings and the health score', () => {
   assert.equal(lone.health, 0)
 })
 
-for (const [profile, interval, timeout, helpers] of [
+for (const [profile, interval, timeout, relays] of [
   ['lan', 1_000, 500, 3],
   ['wan', 5_000, 3_000, 3],
   ['local', 1_000, 200, 1],
@@ -324,9 +324,9 @@ for (const [profile, interval, timeout, helpers] of [
     lone.advance(30)
     assert.deepEqual(
       lone.sent().map(({ type, seqNo }) => [type, seqNo]),
-      Array.from({ length: helpers }, () => [MESSAGE.indirectPing, first]),
+      Array.from({ length: relays }, () => [MESSAGE.indirectPing, first]),
     )
-    for (let i = 1; i <= helpers; i++) lone.receive(writeNack(first), `10.0.0.${i}`)
+    for (let i = 1; i <= relays; i++) lone.receive(writeNack(first), `10.0.0.${i}`)
     lone.advance(interval - timeout - 30)
     assert.deepEqual(lone.failed, [])
     lone.advance(40)

@@ -30,7 +30,8 @@ function lone(rules: Partial<QueueSettings> = {}) {
   const clock = { now: 0 }
   const settings = { ...SETTINGS, ...rules }
   const log = (_: string, message: string) => warnings.push(message)
-  const queues = new Broadcasts({ settings, framing: FRAMING, members: table, clock, counters, log })
+  const stress = { isBurst: false }
+  const queues = new Broadcasts({ settings, framing: FRAMING, members: table, stress, clock, counters, log })
   return { queues, counters, warnings, clock }
 }
 

@@ -18,11 +18,11 @@ const PLAIN: DeadMessageFacts = {
   isNameContested: false,
   isSuspicionEstablished: false,
   hasFailedFinalCheck: false,
-  isLargeCluster: false,
+  sharesChecks: false,
   isUnderStress: false,
 }
-const STRESSED: Changes = { isLargeCluster: true, isUnderStress: true }
-const RELIABLE: Changes = { isLargeCluster: true, isAccuserCredible: true, isSuspicionEstablished: true }
+const STRESSED: Changes = { sharesChecks: true, isUnderStress: true }
+const RELIABLE: Changes = { sharesChecks: true, isAccuserCredible: true, isSuspicionEstablished: true }
 
 const CASES: readonly (readonly [string, Changes, Treatment])[] = [
   ['a plain message', {}, 'check'],
@@ -36,7 +36,7 @@ const CASES: readonly (readonly [string, Changes, Treatment])[] = [
   ['an exit of the previous process', { exit: 'witnessed', isNewProcess: true }, 'check'],
   ['an exit under a contested name', { exit: 'witnessed', isNameContested: true }, 'check'],
   ['a reliable verdict', RELIABLE, 'apply'],
-  ['that verdict in a small cluster', { ...RELIABLE, isLargeCluster: false }, 'check'],
+  ['that verdict in a small cluster', { ...RELIABLE, sharesChecks: false }, 'check'],
   ['that verdict from a Serf agent', { ...RELIABLE, isAccuserCredible: false }, 'check'],
   ['that verdict without a long suspicion', { ...RELIABLE, isSuspicionEstablished: false }, 'check'],
   ['that verdict about a new process', { ...RELIABLE, isNewProcess: true }, 'check'],

@@ -9,7 +9,7 @@ import {
   suspect,
   userEvent,
   VERSIONS,
-} from '../../../support/actors/gossip-alone.ts'
+} from '../../support/actors/gossip-alone.ts'
 
 const namesOf = (prefix: string, count: number) => Array.from({ length: count }, (_, i) => `${prefix}${i}`)
 const arrivalsOf = (names: string[]) => names.map((name) => alive({ incarnation: 1, name }))
