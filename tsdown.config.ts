@@ -1,13 +1,15 @@
 /**
- * Builds the package that users install into `lib/`: ES modules with the threads and the command, and the library again in CommonJS for hosts that
- * cannot load ES modules. Names and line breaks stay, so that an uncaught error shows a readable line.
+ * Builds the package that users install into `lib/`: ES modules with the threads and the command, and the
+ * library again in CommonJS for hosts that cannot load ES modules. Names and line breaks stay, so that an
+ * uncaught error shows a readable line.
  *
- * `paths` of tsconfig.json lists what can be imported. `exports` of package.json is written from it with each build.
+ * `paths` of tsconfig.json lists what can be imported. `exports` of package.json is written from it with
+ * each build.
  */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { decode, encode, type SourceMapSegment } from '@jridgewell/sourcemap-codec'
-import { defineConfig } from 'tsdown'
+import { defineConfig, type UserConfig } from 'tsdown'
 import { DASHBOARD_PAGE, PAGE_PACKAGES } from './src/dashboard/view/build.mjs'
 import tsconfig from './tsconfig.json' with { type: 'json' }
 
@@ -27,10 +29,16 @@ const LIBRARY = Object.fromEntries(
   ]),
 )
 
-/** The client is one file, so that short programs start fast. With the others it would load the command line, which has the same RPC. */
+/**
+ * The client is one file, so that short programs start fast. With the others it would load the command
+ * line, which has the same RPC.
+ */
 const { client, ...TOGETHER } = LIBRARY
 
-/** Node takes the ES module by `import` and `require` (`module-sync`), so that there is one copy of each class. */
+/**
+ * Node takes the ES module by `import` and `require` (`module-sync`), so that there is one copy of each
+ * class.
+ */
 function exportsOf(): Record<string, unknown> {
   const library = Object.keys(LIBRARY).map((name) => [
     name === 'index' ? '.' : `./${name}`,
@@ -45,8 +53,9 @@ function exportsOf(): Record<string, unknown> {
 }
 
 /**
- * The library for patterns takes 5 ms to parse and 20 ms and 6 MiB to evaluate, and most members never get a pattern. So its code stays a string until the first
- * pattern. A separate file would have to be loaded synchronously, which bundlers cannot follow.
+ * The library for patterns takes 5 ms to parse and 20 ms and 6 MiB to evaluate, and most members never
+ * get a pattern. So its code stays a string until the first pattern. A separate file would have to be
+ * loaded synchronously, which bundlers cannot follow.
  */
 const LAZY_PATTERNS = {
   name: 'lazy-patterns',
@@ -67,18 +76,22 @@ const LATE = ['node:crypto', 'node:dgram', 'node:fs/promises', 'node:v8', 'node:
 const IMPORTED = ['node:worker_threads']
 
 /**
- * Takes Node's modules from `process.getBuiltinModule()`. For an import, Node evaluates every lazy export of the module, which loads dozens of further modules
- * in each thread.
+ * Takes Node's modules from `process.getBuiltinModule()`. For an import, Node evaluates every lazy export
+ * of the module, which loads dozens of further modules in each thread.
  */
 const NODE_MODULES = {
   name: 'node-modules',
   // Each importer gets a copy of these few lines, or they would be a further file.
   resolveId: (specifier: string, importer: string | undefined) =>
-    specifier.startsWith('node:') && !IMPORTED.includes(specifier) ? { id: `\0${specifier}?${importer}`, moduleSideEffects: false } : undefined,
+    specifier.startsWith('node:') && !IMPORTED.includes(specifier)
+      ? { id: `\0${specifier}?${importer}`, moduleSideEffects: false }
+      : undefined,
   async load(id: string) {
     if (!id.startsWith('\0node:')) return undefined
     const specifier = id.slice(1, id.indexOf('?'))
-    const names = Object.keys(await import(specifier)).filter((name) => /^\w+$/.test(name) && name !== 'default')
+    const names = Object.keys(await import(specifier)).filter(
+      (name) => /^\w+$/.test(name) && name !== 'default',
+    )
     const taken = `process.getBuiltinModule('${specifier}')`
     if (!LATE.includes(specifier)) {
       const exports = names.map((name) => `export const ${name} = loaded.${name}`)
@@ -91,12 +104,19 @@ const NODE_MODULES = {
   },
 }
 
-/** Writes letters beyond Latin-1 as escapes. With a single one, V8 keeps the whole text of a file in two bytes for each letter. */
+/**
+ * Writes letters beyond Latin-1 as escapes. With a single one, V8 keeps the whole text of a file in two
+ * bytes for each letter.
+ */
 const ONE_BYTE_TEXT = {
   name: 'one-byte-text',
   generateBundle(_options: unknown, files: Record<string, { code?: string }>) {
     for (const file of Object.values(files)) {
-      if (file.code !== undefined) file.code = file.code.replace(/[^\0-\xff]/g, (letter) => `\\u${letter.charCodeAt(0).toString(16).padStart(4, '0')}`)
+      if (file.code !== undefined)
+        file.code = file.code.replace(
+          /[^\0-\xff]/g,
+          (letter) => `\\u${letter.charCodeAt(0).toString(16).padStart(4, '0')}`,
+        )
     }
   },
 }
@@ -109,15 +129,20 @@ const NO_MODULE_SYNTAX = {
   name: 'no-module-syntax',
   generateBundle(_options: unknown, files: Record<string, { code?: string }>) {
     for (const file of Object.values(files)) {
+      if (file.code === undefined) continue
       file.code = file.code
-        ?.replace(/^import (\{[^}]*\}) from "(node:worker_threads)";$/m, 'const $1 = process.getBuiltinModule("$2");')
+        .replace(
+          /^import (\{[^}]*\}) from "(node:worker_threads)";$/m,
+          'const $1 = process.getBuiltinModule("$2");',
+        )
         .replace(/^export \{\};$/m, '')
     }
   },
 }
 
 /**
- * Reduces the source maps to what a stack trace needs: the file and the line. Sources, names and columns would make up more than half of the package.
+ * Reduces the source maps to what a stack trace needs: the file and the line. Sources, names and columns
+ * would make up more than half of the package.
  */
 const LINE_MAPS = {
   name: 'line-maps',
@@ -127,27 +152,38 @@ const LINE_MAPS = {
       const { version, sources, mappings } = JSON.parse(String(file.source))
       const lines = decode(mappings).map((segments) =>
         segments
-          .filter(([, source, line], i) => i === 0 || source !== segments[i - 1][1] || line !== segments[i - 1][2])
-          .map((segment): SourceMapSegment => (segment.length === 5 ? [segment[0], segment[1], segment[2], segment[3]] : segment)),
+          .filter(
+            ([, source, line], i) => i === 0 || source !== segments[i - 1][1] || line !== segments[i - 1][2],
+          )
+          .map(
+            (segment): SourceMapSegment =>
+              segment.length === 5 ? [segment[0], segment[1], segment[2], segment[3]] : segment,
+          ),
       )
       file.source = JSON.stringify({ version, sources, names: [], mappings: encode(lines) })
     }
   },
 }
 
-/** Packages that are part of the files. Loading them from `node_modules` costs each thread more than their code. */
+/**
+ * Packages that are part of the files. Loading them from `node_modules` costs each thread more than their
+ * code.
+ */
 const BUNDLED = ['comlink', 'msgpackr', 're2js']
 
 /**
- * Writes the license and a short manifest of each bundled package to `lib/bundled/`, since scanners find installed packages by their `package.json`. The field
- * `inlinedDependencies` of tsdown would miss those in the dashboard's page.
+ * Writes the license and a short manifest of each bundled package to `lib/bundled/`, since scanners find
+ * installed packages by their `package.json`. The field `inlinedDependencies` of tsdown would miss those
+ * in the dashboard's page.
  */
 const BUNDLED_NOTICES = {
   name: 'bundled-notices',
   generateBundle(this: { emitFile(file: { type: 'asset'; fileName: string; source: string }): string }) {
     for (const name of [...BUNDLED, ...PAGE_PACKAGES]) {
-      const read = (file: string) => readFileSync(join(import.meta.dirname, 'node_modules', name, file), 'utf8')
-      const write = (file: string, source: string) => this.emitFile({ type: 'asset', fileName: `bundled/${name}/${file}`, source })
+      const read = (file: string) =>
+        readFileSync(join(import.meta.dirname, 'node_modules', name, file), 'utf8')
+      const write = (file: string, source: string) =>
+        this.emitFile({ type: 'asset', fileName: `bundled/${name}/${file}`, source })
       const { version, license, repository } = JSON.parse(read('package.json'))
       write('package.json', `${JSON.stringify({ name, version, license, repository }, null, 2)}\n`)
       write('LICENSE', read('LICENSE'))
@@ -176,14 +212,24 @@ const common = {
 /** Matches the path of a module, which has backslashes on Windows. */
 const matching = (pattern: RegExp) => (path: string) => pattern.test(path.replaceAll('\\', '/'))
 
-/** Most of what a short command loads is one file, since each further one costs two milliseconds at its start. No thread loads any of it. */
+/**
+ * Most of what a short command loads is one file, since each further one costs two milliseconds at its
+ * start. No thread loads any of it.
+ */
 const COMMAND_LINE = {
   name: 'command-line',
-  test: matching(/\/(src\/cli\/(process|connect|argument-bytes|run|command|printable)|src\/agent\/(rpc|go)\/)/),
+  test: matching(
+    /\/(src\/cli\/(process|connect|argument-bytes|run|command|printable)|src\/agent\/(rpc|go)\/)/,
+  ),
 }
 
 /** Members and short commands share these small modules. */
-const SHARED = { name: 'shared', test: matching(/\/src\/(wire\/(address|tags|msgpack\/(reader|writer))|mail\/(member|event-records)|util\/(abort-signals|async-queue|bytes|durations|fifo|printable))\.ts$/) }
+const SHARED = {
+  name: 'shared',
+  test: matching(
+    /\/src\/(wire\/(address|tags|msgpack\/(reader|writer))|mail\/(member|event-records)|util\/(abort-signals|async-queue|bytes|durations|fifo|printable))\.ts$/,
+  ),
+}
 
 interface ModuleGraph {
   getModuleInfo(id: string): { importers: string[] } | null
@@ -192,16 +238,19 @@ interface ModuleGraph {
 /** Whether the module is among the static imports of an entry, directly or indirectly. */
 function isLoadedBy(entry: string, id: string, graph: ModuleGraph): boolean {
   const importers = new Set([id])
-  for (const one of importers) for (const importer of graph.getModuleInfo(one)?.importers ?? []) importers.add(importer)
+  for (const one of importers)
+    for (const importer of graph.getModuleInfo(one)?.importers ?? []) importers.add(importer)
   return importers.has(join(import.meta.dirname, entry))
 }
 
 /**
- * The modules that both the main thread and the thread of a member load. Otherwise they would be twenty files, and each one slows the start. The facade must
- * stay out: Vite moves a chunk that two entries share to a subdirectory, where it would not find the worker files.
+ * The modules that both the main thread and the thread of a member load. Otherwise they would be twenty
+ * files, and each one slows the start. The facade must stay out: Vite moves a chunk that two entries
+ * share to a subdirectory, where it would not find the worker files.
  */
 const MEMBER = {
-  name: (id: string, graph: ModuleGraph) => ([LIBRARY.index, THREADS.member].every((entry) => isLoadedBy(entry, id, graph)) ? 'member-parts' : null),
+  name: (id: string, graph: ModuleGraph) =>
+    [LIBRARY.index, THREADS.member].every((entry) => isLoadedBy(entry, id, graph)) ? 'member-parts' : null,
   test: matching(/\/(src|workers|comlink)\/.*(?<!\.d)\.m?[jt]s$/),
 }
 
@@ -215,19 +264,33 @@ const modules = {
   plugins: [...PLUGINS, NODE_MODULES, LINE_MAPS],
   // Without this, all exports of Node's modules would stay.
   treeshake: { propertyReadSideEffects: false },
-} as const
+} satisfies UserConfig
 
 export default defineConfig([
   {
     ...modules,
-    outputOptions: { ...common.outputOptions, codeSplitting: { groups: [COMMAND_LINE, SHARED, MEMBER, PATTERNS], includeDependenciesRecursively: false } },
+    outputOptions: {
+      ...common.outputOptions,
+      codeSplitting: {
+        groups: [COMMAND_LINE, SHARED, MEMBER, PATTERNS],
+        includeDependenciesRecursively: false,
+      },
+    },
     entry: { ...TOGETHER, member: THREADS.member, folkmoot: 'src/cli/main.ts' },
     plugins: [...modules.plugins, BUNDLED_NOTICES],
     exports: { customExports: exportsOf, legacy: false, inlinedDependencies: false },
   },
   // It only reads with msgpackr.
-  { ...modules, alias: { ...common.alias, msgpackr: join(import.meta.dirname, 'node_modules/msgpackr/unpack.js') }, entry: { client } },
+  {
+    ...modules,
+    alias: { ...common.alias, msgpackr: join(import.meta.dirname, 'node_modules/msgpackr/unpack.js') },
+    entry: { client },
+  },
   { ...common, format: 'cjs', plugins: PLUGINS, entry: LIBRARY },
   // Each of the three threads is one file, since each further one costs it one to two milliseconds at its start.
-  ...(['detector', 'gossip', 'dispatch'] as const).map((name) => ({ ...modules, plugins: [...modules.plugins, NO_MODULE_SYNTAX], entry: { [name]: THREADS[name] } })),
+  ...(['detector', 'gossip', 'dispatch'] as const).map((name) => ({
+    ...modules,
+    plugins: [...modules.plugins, NO_MODULE_SYNTAX],
+    entry: { [name]: THREADS[name] },
+  })),
 ])

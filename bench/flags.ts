@@ -49,7 +49,7 @@ To find the size that this machine carries: npm run bench -- --only sweep
 Sections, their rough durations, and what they need. They measure less without a part in brackets.
 ${SECTIONS.map(helpLine).join('\n')}`)
 
-/** Exits with the usage if a flag is wrong. */
+/** Exits with the reason if a flag is wrong. */
 export function readPlan(): Plan {
   const flags = usage.flags({
     only: { type: 'string' },

@@ -43,14 +43,20 @@ jobs:
 
   # The other stages. They need Debian 12 for Serf, Consul and etcd, and privileges for network namespaces.
   stage:
-    name: ${{ matrix.stage }}
+    name: ${{ matrix.stage }} ${{ matrix.shard }}
     runs-on: ubuntu-latest
     timeout-minutes: 45
     strategy:
       fail-fast: false
       matrix:
-        stage: [simulator, package, processes]
+        include:
+          - { stage: simulator }
+          - { stage: package }
+          - { stage: processes, shard: 1/3 }
+          - { stage: processes, shard: 2/3 }
+          - { stage: processes, shard: 3/3 }
     env:
+      SHARD: ${{ matrix.shard }}
       XDG_CACHE_HOME: /var/cache
     container:
       image: node:20-bookworm

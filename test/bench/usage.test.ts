@@ -1,4 +1,4 @@
-/** `npm run bench`, `stress` and `simulate` explain themselves, and start nothing with a wrong flag. */
+/** `npm run bench`, `stress`, `simulate` and `test` explain themselves, and start nothing with a wrong flag. */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
@@ -18,6 +18,12 @@ const WRONG_FLAGS: Record<string, [flags: string, reason: RegExp][]> = {
     ['--only', /--only/],
     ['--for long', /invalid duration/],
   ],
+  test: [
+    ['--stge quick', /--stge/],
+    ['--stage nothing', /the stages are .*, not nothing/],
+    ['--shard 4/3', /--shard must be/],
+    ['no-such-file', /no test file matches/],
+  ],
   simulate: [
     ['--sead 1', /--sead/],
     ['--campaign 1..x', /--campaign must be a whole number/],
@@ -32,7 +38,8 @@ function run(script: string, flags: string) {
 }
 
 for (const [script, cases] of Object.entries(WRONG_FLAGS)) {
-  const usage = new RegExp(`^Usage: npm run ${script} `, 'm')
+  const command = script === 'test' ? 'npm test' : `npm run ${script}`
+  const usage = new RegExp(`^Usage: ${command} `, 'm')
 
   test(`${script} prints its usage for --help`, () => {
     const { status, stdout, stderr } = run(script, '--help')
@@ -41,11 +48,21 @@ for (const [script, cases] of Object.entries(WRONG_FLAGS)) {
   })
 
   for (const [flags, reason] of cases)
-    test(`${script} rejects ${flags} with the reason and its usage`, () => {
+    test(`${script} rejects ${flags} with the reason and a hint`, () => {
       const { status, stdout, stderr } = run(script, flags)
       assert.deepEqual([status, stdout], [2, ''])
-      assert.match(stderr.split('\n')[0], reason)
-      assert.match(stderr, usage)
-      assert.doesNotMatch(stderr, /^\s+at /m)
+      const [message, ...rest] = stderr.trimEnd().split('\n')
+      assert.match(message, reason)
+      assert.deepEqual(rest, [`For the usage, run: ${command} -- --help`])
     })
 }
+
+test('the jobs of the workflow run each file of the stage `processes` once', () => {
+  const list = (shard: string) =>
+    run('test', `--list --stage processes --shard ${shard}`).stdout.trim().split('\n')
+  const workflow = readFileSync(join(checkout, '.github', 'workflows', 'ci.yml'), 'utf8')
+  const shards = [...workflow.matchAll(/stage: processes, shard: (\S+)/g)].map(([, shard]) => list(shard))
+  const all = list('1/1')
+  assert.deepEqual(shards.flat().sort(), all.sort())
+  for (const { length } of shards) assert.ok(Math.abs(length - all.length / 3) < 1, `${length} files`)
+})

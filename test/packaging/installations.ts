@@ -34,6 +34,7 @@ const SOURCES = [
   'package.json',
   'tsconfig.json',
   'tsdown.config.ts',
+  'build.mjs',
   'README.md',
   'README.ko.md',
   'CHANGELOG.md',
@@ -144,10 +145,10 @@ function hashOf(...paths: string[]): string {
 function isLibraryCurrent(): boolean {
   const changedAt = (path: string): number =>
     statSync(path).isDirectory()
-      ? Math.max(...readdirSync(path).map((name) => changedAt(join(path, name))))
+      ? Math.max(statSync(path).mtimeMs, ...readdirSync(path).map((name) => changedAt(join(path, name))))
       : statSync(path).mtimeMs
   const library = join(root, 'lib', 'index.d.ts')
-  const inputs = ['src', 'workers', 'tsconfig.json', 'tsdown.config.ts']
+  const inputs = ['src', 'workers', 'tsconfig.json', 'tsdown.config.ts', 'build.mjs']
   return existsSync(library) && inputs.every((input) => changedAt(join(root, input)) <= changedAt(library))
 }
 

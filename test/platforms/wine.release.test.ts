@@ -16,10 +16,6 @@ import { suiteScope } from '../support/suite-scope.ts'
 import { withoutProgram } from '../support/tools.ts'
 import { Wine } from './wine.ts'
 
-const SHIMS: Record<string, string> = {
-  tsdown: 'node node_modules/tsdown/dist/run.mjs',
-}
-
 const REQUEST = `
 import { Cluster } from 'folkmoot'
 
@@ -62,10 +58,8 @@ describe('Node.js for Windows', { skip: withoutProgram('wine') || withoutNamespa
 
   test('builds the same modules as Linux', async () => {
     const { scripts } = JSON.parse(readFileSync(join(clone, 'package.json'), 'utf8'))
-    for (const command of `${scripts.prepare} && ${scripts.build}`.split(' && ')) {
-      const words = command.replace(/^\w+/, (name) => SHIMS[name] ?? name).split(' ')
-      await wine.spawn(clone, ...words).succeeds()
-    }
+    for (const command of [scripts.prepare, scripts.build])
+      await wine.spawn(clone, ...command.split(' ')).succeeds()
     const modules = (root: string) =>
       readdirSync(join(root, 'lib'))
         .filter((file) => file.endsWith('.js'))

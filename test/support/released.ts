@@ -84,6 +84,7 @@ function build(cwd: string): void {
   npm('ci', '--ignore-scripts', '--prefer-offline', '--no-audit', '--no-fund')
   const unchecked = 'tsc --noCheck --declaration false --declarationMap false'
   npm('exec', '--call', scripts.build.replace('tsc', unchecked))
+  if (existsSync(join(cwd, 'build.mjs'))) execFileSync(process.execPath, ['build.mjs', 'lib'], { cwd })
   // The native loader of Node.js 24 rejects the JSON import in the configuration of 0.2.0.
   if (scripts.prepare?.startsWith('tsdown'))
     npm('run', 'prepare', '--', '--no-dts', '--config-loader', 'unrun')

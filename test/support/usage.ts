@@ -1,21 +1,29 @@
-/** The command lines of `npm run bench`, `stress` and `simulate`. */
+/** The command lines of `npm run bench`, `stress`, `simulate` and `test`. */
 import { writeSync } from 'node:fs'
 import { type ParseArgsConfig, parseArgs } from 'node:util'
 
 export class Usage {
+  readonly #command: string
   readonly #text: string
 
+  /** `text` begins with `Usage: COMMAND -- `. */
   constructor(text: string) {
+    this.#command = text.slice('Usage: '.length, text.indexOf(' -- '))
     this.#text = text
   }
 
   /** Returns the flags of this process. With `--help` or `-h`, it prints the usage and exits. */
   flags<const Options extends NonNullable<ParseArgsConfig['options']>>(options: Options) {
+    return this.parse({ options }).values
+  }
+
+  /** Like `flags()`, for a command that also takes other arguments. */
+  parse<const Config extends ParseArgsConfig>(config: Config) {
     if (process.argv.some((argument) => argument === '--help' || argument === '-h')) {
       writeSync(1, `${this.#text}\n`)
       process.exit(0)
     }
-    return this.check(() => parseArgs({ options }).values)
+    return this.check(() => parseArgs(config))
   }
 
   /** Returns what `read` makes of the flags. If it throws, they are wrong. */
@@ -28,7 +36,7 @@ export class Usage {
   }
 
   fail(reason: string): never {
-    writeSync(2, `${reason}\n\n${this.#text}\n`)
+    writeSync(2, `${reason}\nFor the usage, run: ${this.#command} -- --help\n`)
     process.exit(2)
   }
 }

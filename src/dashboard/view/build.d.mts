@@ -1,0 +1,2 @@
+export const PAGE_PACKAGES: readonly string[]
+export const DASHBOARD_PAGE: { name: string }
