@@ -20,6 +20,8 @@ export interface ScenarioResult {
   memory: MemorySeries[]
   /** Of false failures. */
   traces?: Trace[]
+  /** The version and commit, since a report keeps the results of earlier runs. */
+  folkmoot?: string
 }
 
 export function scenarioResult(
@@ -115,18 +117,21 @@ export function summaryOf(results: readonly ScenarioResult[]): Result {
           verdict: verdicts.some(({ verdict }) => verdict === 'not met') ? 'NOT MET' : 'met',
           'took, s': seconds,
           ...Object.fromEntries(
-            Object.entries(numbers).map(([key, value]) => [key, Number.isFinite(value) ? value : '']),
+            Object.entries(numbers).map(([key, value]) => [
+              key,
+              numbers.members > 0 && Number.isFinite(value) ? value : '',
+            ]),
           ),
           seed: String(seed),
         })),
-        note: 'Suspicions: begun by Folkmoot; they show that the faults had an effect. Declared failed: rightly or not. Heard by: the share of the members that heard an event. Some scenarios send more events than gossip can carry, and some have two separate clusters.',
+        note: 'Suspicions: begun by Folkmoot; they show that the faults had an effect. Declared failed: rightly or not. Heard by: the share of the members that heard an event. Some scenarios send more events than gossip can carry, and some have two separate clusters. A scenario with empty cells starts its own members, and its figures are in its rules below.',
       },
     ],
     plots: [],
   }
 }
 
-export function resultOf(scenario: Scenario, { name, verdicts, memory }: ScenarioResult): Result {
+export function resultOf(scenario: Scenario, { name, verdicts, memory, folkmoot }: ScenarioResult): Result {
   const rows = verdicts.map(({ aim, measured, verdict }) => ({
     rule: aim,
     verdict: wordOf(verdict),
@@ -140,6 +145,7 @@ export function resultOf(scenario: Scenario, { name, verdicts, memory }: Scenari
     name,
     title: scenario.title,
     method: scenario.about,
+    remark: folkmoot === undefined ? '' : `Played with Folkmoot ${folkmoot}.`,
     tables: [{ title: 'Rules', rows, note: '' }],
     plots: plots.filter(({ series }) => series.some(({ points }) => points.length > 2)),
   }

@@ -1,5 +1,6 @@
 /** `npm run stress`: real members under faults, scenario by scenario, and the verdict on each rule. */
 
+import '../support/system-path.ts'
 import { randomInt } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
@@ -7,11 +8,10 @@ import { parseDuration } from '../../src/util/durations.ts'
 import { emptyReport, writeReport } from '../support/report/files.ts'
 import { serfVersion } from '../support/report/machine.ts'
 import { Progress } from '../support/report/progress.ts'
+import { folkmootVersion } from '../support/report/version.ts'
 import { Usage, wholeNumber } from '../support/usage.ts'
-import { networkHere, play } from './play.ts'
 import type { Scenario } from './pool.ts'
 import { isMet, resultOf, rulesOf, type ScenarioResult, summaryOf } from './report.ts'
-import { SCENARIOS, scenarioOf } from './scenarios/index.ts'
 
 const root = join(import.meta.dirname, '..', '..', '..')
 const HEADING = {
@@ -53,6 +53,9 @@ const flags = usage.flags({
   package: { type: 'string', default: root },
   loopback: { type: 'boolean', default: false },
 })
+// These take a second to load, which the help and a misspelled flag do not wait for.
+const { networkHere, play } = await import('./play.ts')
+const { SCENARIOS, scenarioOf } = await import('./scenarios/index.ts')
 const { chosen, duration, steps, fixedSeed } = usage.check(() => ({
   chosen: [
     ...new Set(
@@ -63,6 +66,25 @@ const { chosen, duration, steps, fixedSeed } = usage.check(() => ({
   steps: flags.steps === undefined ? undefined : wholeNumber('steps', flags.steps, 1),
   fixedSeed: flags.seed === undefined ? undefined : wholeNumber('seed', flags.seed, 0),
 }))
+
+const network = flags.loopback ? 'loopback' : networkHere
+const folkmoot = usage.check(() =>
+  flags.package === root
+    ? folkmootVersion()
+    : `${folkmootVersion()}, with --package ${folkmootVersion(flags.package)}`,
+)
+
+function isPlayable({ needsFirewall }: Scenario): boolean {
+  return !needsFirewall || network === 'namespaces'
+}
+
+/** The chosen scenarios that have no result, each with the reason. */
+function skippedBeside(played: readonly ScenarioResult[]): string[] {
+  const withoutFirewall = flags.loopback ? '--loopback leaves it out' : 'it needs root, iproute2 and nftables'
+  return chosen
+    .filter(({ name }) => !played.some((result) => result.name === name))
+    .map((one) => `\`${one.name}\`: ${isPlayable(one) ? 'the run was interrupted' : withoutFirewall}`)
+}
 
 function list(): void {
   for (const { name, aliases, title, about, needsFirewall, duration } of SCENARIOS) {
@@ -80,8 +102,7 @@ function list(): void {
 
 /** Adds each result to `played` as it arrives. */
 async function playAll(scenarios: readonly Scenario[], played: ScenarioResult[]): Promise<void> {
-  const network = flags.loopback ? 'loopback' : networkHere
-  const playable = scenarios.filter(({ needsFirewall }) => !needsFirewall || network === 'namespaces')
+  const playable = scenarios.filter(isPlayable)
   const skipped = scenarios.filter((scenario) => !playable.includes(scenario)).map(({ name }) => name)
   if (skipped.length > 0)
     console.log(`Not played without root, iproute2 and nftables: ${skipped.join(', ')}.`)
@@ -96,7 +117,7 @@ async function playAll(scenarios: readonly Scenario[], played: ScenarioResult[])
     const seed = fixedSeed ?? randomInt(2 ** 31)
     const result = await play(scenario, { seed, duration, steps, network, build: resolve(flags.package) })
     if (result === undefined) continue
-    played.push(result)
+    played.push({ ...result, folkmoot })
     progress.log(`${isMet([result]) ? 'met' : 'NOT MET'}, after ${result.seconds} s`)
   }
 }
@@ -117,6 +138,8 @@ function finish(played: readonly ScenarioResult[]): void {
   for (const result of played) console.log(`\n${rulesOf(result)}`)
   const failed = played.filter((result) => !isMet([result]))
   console.log(`\n${played.length - failed.length} of ${played.length} scenarios met their rules.`)
+  console.log(`Folkmoot ${folkmoot}`)
+  for (const line of skippedBeside(played)) console.log(`Skipped ${line}.`)
   for (const result of failed) console.log(`To repeat: ${repeatCommand(result)}`)
   save(played, flags.out)
 }
@@ -131,7 +154,8 @@ function save(played: readonly ScenarioResult[], folder: string): void {
   const all = [...kept, ...played].sort((a, b) => order.indexOf(a.name) - order.indexOf(b.name))
   const results = [summaryOf(all), ...all.map((one) => resultOf(scenarioOf(one.name), one))]
   writeFileSync(file, `${JSON.stringify(all, null, 1)}\n`)
-  console.log(`Report: ${writeReport({ ...emptyReport('full'), results }, HEADING, folder)}`)
+  const report = { ...emptyReport('full'), folkmoot, results, skipped: skippedBeside(played) }
+  console.log(`Report: ${writeReport(report, HEADING, folder)}`)
 }
 
 if (flags.list) list()

@@ -226,8 +226,19 @@ test('fails a scenario by a single verdict', () => {
   const results = [summaryOf([one, other]), resultOf(SCENARIOS[0], one), resultOf(SCENARIOS[1], other)]
   const report = { machine: '', node: '', serf: '', day: '2026-01-31', size: 'full', results } as const
   assert.match(
-    page({ ...report, results }, { title: '', introduction: '' }),
+    page({ ...report, results, folkmoot: '', skipped: [] }, { title: '', introduction: '' }),
     /somebody was killed<.*>NOT MET</,
+  )
+})
+
+test('shows no member count for a scenario that starts its own members', () => {
+  const results = [
+    scenarioResult('mix', 1, 10, recorded()),
+    scenarioResult('messages', 1, 10, new RunRecord()),
+  ]
+  assert.deepEqual(
+    summaryOf(results).tables[0].rows.map(({ members }) => members),
+    [3, ''],
   )
 })
 

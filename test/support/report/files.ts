@@ -5,17 +5,20 @@ import { type Heading, page } from './html.ts'
 import { machine, serfVersion } from './machine.ts'
 import type { Report, Size } from './report.ts'
 import { svg } from './svg.ts'
+import { folkmootVersion } from './version.ts'
 
-/** A report of this machine and day. */
+/** A report of this checkout, machine and day. */
 export function emptyReport(size: Size): Report {
   const day = new Date().toISOString().slice(0, 10)
   return {
+    folkmoot: folkmootVersion(),
     machine: machine(),
     node: process.version,
     serf: `Serf ${serfVersion() ?? 'is not installed'}`,
     day,
     size,
     results: [],
+    skipped: [],
   }
 }
 

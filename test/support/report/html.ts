@@ -31,7 +31,7 @@ td { white-space: nowrap }
 .plots svg { width: 100%; height: auto }`
 
 export function page(report: Report, { title, introduction }: Heading): string {
-  const { machine, node, serf, day, results } = report
+  const { folkmoot, machine, node, serf, day, results, skipped } = report
   const summary = summaryTable(report)
   const links = results.map((result) => `<a href="#${escaped(result.name)}">${escaped(result.title)}</a>`)
   return `<!doctype html>
@@ -42,8 +42,9 @@ export function page(report: Report, { title, introduction }: Heading): string {
 <title>${escaped(title)}</title>
 <style>${STYLE}</style>
 <h1>${escaped(title)}</h1>
-<p>${escaped(`${day}, on ${machine}. Node.js ${node}, ${serf}.`)}</p>
+<p>${escaped(`${day}, on ${machine}. Folkmoot ${folkmoot}, Node.js ${node}, ${serf}.`)}</p>
 <p>${escaped(introduction)}</p>
+${skipped.map((line) => `<p><strong>Skipped</strong> ${prose(line)}.</p>`).join('\n')}
 <nav>${links.join('\n')}</nav>
 ${summary.rows.length > 0 ? tableOf(summary) : escaped(summary.note)}
 ${results.map(sectionOf).join('\n')}

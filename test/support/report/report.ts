@@ -61,6 +61,8 @@ export interface Result extends SectionResult {
 
 /** A whole run in the form in which it is saved. */
 export interface Report {
+  /** The version and commit of the latest run. */
+  folkmoot: string
   machine: string
   node: string
   serf: string
@@ -68,6 +70,8 @@ export interface Report {
   day: string
   size: Size
   results: Result[]
+  /** What the latest run was asked for and has left out, each with the reason. */
+  skipped: string[]
 }
 
 /** `quick` takes a few minutes for all sections and shows that they work. Its numbers are rough. */

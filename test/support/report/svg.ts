@@ -13,6 +13,9 @@ const TOP = 62
 const BOTTOM = 52
 const COLOURS = ['#0072b2', '#d55e00', '#009e73', '#cc79a7', '#8a6d00', '#56b4e9']
 const MAX_TICKS = 6
+/** With more measured values than this, the horizontal axis has round numbers instead. */
+const MAX_MEASURED_TICKS = 12
+const LETTER_WIDTH = 7
 
 interface Scale {
   position(value: number): number
@@ -22,11 +25,9 @@ interface Scale {
 /** The plot as a whole SVG document. */
 export function svg(plot: Plot): string {
   const points = plot.series.flatMap((series) => series.points)
-  const x = scale(
+  const x = horizontalScale(
     points.map((point) => point.x),
     plot.x,
-    LEFT,
-    WIDTH - RIGHT,
   )
   const y = scale(
     points.flatMap((point) => [lowOf(point), highOf(point)]),
@@ -60,6 +61,22 @@ function scale(values: number[], axis: Axis, from: number, to: number): Scale {
   const [first, last] = [measure(ticks[0]), measure(ticks[ticks.length - 1])]
   const position = (value: number) =>
     from + ((measure(Math.max(value, ticks[0])) - first) / (last - first || 1)) * (to - from)
+  return { position, ticks }
+}
+
+/** Its ticks are the measured values, such as the sizes of clusters, as far as their labels have room. */
+function horizontalScale(values: number[], axis: Axis): Scale {
+  const { position, ticks: roundTicks } = scale(values, axis, LEFT, WIDTH - RIGHT)
+  const measured = [...new Set(values)].filter(Number.isFinite).sort((a, b) => a - b)
+  if (measured.length > MAX_MEASURED_TICKS) return { position, ticks: roundTicks }
+  const ticks: number[] = []
+  let freeFrom = 0
+  for (const value of measured) {
+    const halfWidth = ((formatNumber(value).length + 0.5) * LETTER_WIDTH) / 2
+    if (position(value) - halfWidth < freeFrom) continue
+    ticks.push(value)
+    freeFrom = position(value) + halfWidth
+  }
   return { position, ticks }
 }
 
@@ -105,7 +122,7 @@ function legend({ series }: Plot): string {
       if (points.length === 0) return ''
       const mark = `<rect x="${at}" y="36" width="12" height="12" fill="${COLOURS[i % COLOURS.length]}"/>`
       const label = text(at + 17, 46, name, '')
-      at += 36 + name.length * 7
+      at += 36 + name.length * LETTER_WIDTH
       return mark + label
     })
     .join('\n')

@@ -50,7 +50,16 @@ function report(cost: number): Report {
     plots: [PLOT],
     summary: [{ measurement: 'cost', Folkmoot: { median: cost, low: 1, high: 9 } }],
   }
-  return { machine: '2 cores', node: 'v20', serf: 'none', day: '2026-01-31', size: 'full', results: [result] }
+  return {
+    folkmoot: '1.2.3 (commit 0123abcd)',
+    skipped: ['`two`: it needs root'],
+    machine: '2 cores',
+    node: 'v20',
+    serf: 'none',
+    day: '2026-01-31',
+    size: 'full',
+    results: [result],
+  }
 }
 
 test('computes medians, spreads and ratios of pairs', () => {
@@ -85,6 +94,23 @@ test('draws all valid points of a plot within its frame', () => {
   assert.doesNotMatch(drawn, /NaN|undefined|Infinity/)
 })
 
+function horizontalLabels(sizes: number[]): string[] {
+  const drawn = svg({ ...PLOT, series: [{ name: 'ours', points: sizes.map((x) => ({ x, y: 1 })) }] })
+  return [...drawn.matchAll(/text-anchor="middle" fill="#444">([^<]+)/g)].map(([, label]) => label)
+}
+
+test('labels the measured sizes', () => {
+  assert.deepEqual(horizontalLabels([12, 24, 300, 3_000]), ['12', '24', '300', '3,000'])
+})
+
+test('leaves out a label that would overlap the previous one', () => {
+  assert.deepEqual(horizontalLabels([30, 300, 301]), ['30', '300'])
+})
+
+test('labels round numbers if there are many points', () => {
+  assert.deepEqual(horizontalLabels(Array.from({ length: 50 }, (_, i) => i + 2)), ['1', '10', '100'])
+})
+
 const HEADING = { title: 'Benchmarks', introduction: '' }
 
 test('shows the machine, methods, tables, ranges and plots on one page', () => {
@@ -94,6 +120,12 @@ test('shows the machine, methods, tables, ranges and plots on one page', () => {
   assert.doesNotMatch(html, /src=|<link|<script|href="[^#]/)
 })
 
+test('names the version, the commit and what was skipped', () => {
+  const html = page(report(5), HEADING)
+  assert.match(html, /Folkmoot 1\.2\.3 \(commit 0123abcd\)/)
+  assert.match(html, /Skipped.*<code>two<\/code>: it needs root/)
+})
+
 test('keeps every name on the page as text', () => {
   const name = '"><b>'
   const axis = { label: name, scale: 'linear' } as const
@@ -101,7 +133,19 @@ test('keeps every name on the page as text', () => {
   const rows = [{ [name]: name }]
   const texts = { name, title: name, method: `\`${name}\``, remark: name }
   const results = [{ ...texts, tables: [{ title: name, note: name, rows }], plots: [plot], summary: rows }]
-  const html = page({ machine: name, node: name, serf: name, day: name, size: 'full', results }, HEADING)
+  const html = page(
+    {
+      folkmoot: name,
+      skipped: [name],
+      machine: name,
+      node: name,
+      serf: name,
+      day: name,
+      size: 'full',
+      results,
+    },
+    HEADING,
+  )
   assert.doesNotMatch(html, /<b>/)
 })
 
