@@ -69,15 +69,25 @@ export type ClientEventType = ClientEvent['type']
 
 /** The events of a Client, with the arguments of their listeners. */
 export interface ClientEvents {
+  /** Members joined or rejoined. */
   'member-join': [MemberEvent]
+  /** Members left gracefully. */
   'member-leave': [MemberEvent]
+  /** Members crashed or became unreachable. */
   'member-failed': [MemberEvent]
+  /** Members changed, for example their tags. */
   'member-update': [MemberEvent]
+  /** Failed or left members were removed from the list. */
   'member-reap': [MemberEvent]
+  /** A member sent a user event. */
   'user-event': [UserEvent]
+  /** A member sent a query. Respond with its `respond()`. */
   query: [QueryEvent]
+  /** The application fell behind, and events were dropped. */
   lagged: [Lagged]
+  /** The connection to the agent was lost. The client tries to reconnect. */
   disconnected: [Disconnected]
+  /** The client has reconnected, and may have missed user events and queries. */
   reconnected: [Reconnected]
 }
 

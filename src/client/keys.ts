@@ -8,6 +8,7 @@ import { assertKnownOptions } from '../options/validation.ts'
 import type { Connections } from './connections.ts'
 
 export interface KeyOptions {
+  /** Ends the wait. Members that have already made the change keep it. */
   signal?: AbortSignal | undefined
 }
 

@@ -77,7 +77,9 @@ export abstract class ClusterBase<
    * different results.
    *
    * @example
-   * const isMine = cluster.owner('user:42')?.name === cluster.localMember().name
+   * // Without the filter, agents and other services would own keys too.
+   * const owner = cluster.owner('user:42', { tags: { role: 'web' } })
+   * const isMine = owner?.name === cluster.localMember().name
    */
   owner(key: string, filter: MemberFilter = {}): Of | undefined {
     if (typeof key !== 'string') throw new InvalidArgument('owner: the key must be a string')

@@ -25,17 +25,25 @@ export type { MemberEventType }
 
 /** The events of a Cluster, with the arguments of their listeners. */
 export interface ClusterEvents {
+  /** Members joined or rejoined. */
   'member-join': [MemberEvent]
+  /** Members left gracefully. */
   'member-leave': [MemberEvent]
+  /** Members crashed or became unreachable. */
   'member-failed': [MemberEvent]
+  /** Members changed their tags, address or protocol versions. */
   'member-update': [MemberEvent]
+  /** Failed or left members were removed from the list. */
   'member-reap': [MemberEvent]
+  /** A member sent a user event. */
   'user-event': [UserEvent]
   /** User events of a member cannot be recovered. */
   'events-lost': [EventsLost]
   /** Published messages of a member may be missing. */
   'messages-lost': [MessagesLost]
+  /** A member sent a query. Respond with its `respond()`. */
   query: [QueryEvent]
+  /** The application fell behind, and events were dropped. */
   lagged: [Lagged]
   /** Two live members claim the same name, possibly this member's. */
   'name-conflict': [NameConflict]
@@ -47,7 +55,9 @@ export interface ClusterEvents {
   'join-refused': [JoinRefusal]
   /** `connection` has changed. */
   connection: [ConnectionChange]
+  /** The event loop was blocked for longer than `hostStall.after`. */
   'host-stall': [HostStall]
+  /** The event loop has resumed after a `host-stall`. */
   'host-recovered': [HostStall]
   /** This member lost its name to another one, and shuts down. */
   'conflict-lost': [ConflictLost]
@@ -295,7 +305,7 @@ export interface HandledMessage {
   readonly subject?: string | undefined
   /** The name of the member that sent it. */
   readonly source: string
-  /** The `processId` of the process that sent it, or 0 if that runs Folkmoot 0.4. */
+  /** The `processId` of the process that sent it. */
   readonly process: number
   readonly headers: MessageHeaders
   /** Whether the sender waits for the return value of the handler. */

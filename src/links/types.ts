@@ -6,7 +6,7 @@ export type MessageHeaders = Readonly<Record<string, string | undefined>>
 /** A process of a member. `request()` and `publish()` accept it as their target. */
 export interface Subscriber {
   readonly name: string
-  /** Its `processId`, or 0 for a member of Folkmoot 0.4 without `share`. */
+  /** Its `processId`. */
   readonly process: number
 }
 
@@ -30,7 +30,7 @@ export interface Message extends Payload {
   readonly subject?: string | undefined
   /** The name of the member that sent it. */
   readonly source: string
-  /** The `processId` of the process that sent it, or 0 if that runs Folkmoot 0.4. */
+  /** The `processId` of the process that sent it. */
   readonly process: number
   /** Frozen, and without a prototype, so every name is data. Empty if the sender has set none. */
   readonly headers: MessageHeaders

@@ -24,8 +24,8 @@ export interface NameConflict {
 }
 
 /**
- * A member restarted before its failure was detected, and has lost its state. For Serf agents and
- * members up to 0.4, this is inferred from a higher incarnation and a new join within 5 s.
+ * A member restarted before its failure was detected, and has lost its state. For Serf agents,
+ * this is inferred from a higher incarnation and a new join within 5 s.
  */
 export interface MemberRestart {
   readonly type: 'member-restart'

@@ -44,7 +44,7 @@ function validateLocation(name: ThreadName, value: unknown): string {
 
 /** A transport as a module that can be loaded in the threads of the actors. */
 export interface TransportModule {
-  /** The URL of the module, such as `import.meta.resolve('../cluster/transport.js')`. */
+  /** The URL of the module, such as `import.meta.resolve('./transport.js')`. */
   module: string
   /** The export that is a Transport. Default `default`. */
   export?: string | undefined

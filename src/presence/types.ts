@@ -40,7 +40,9 @@ export interface InvalidEntry {
 }
 
 export interface PresenceEvents<Value = unknown> {
+  /** Entries of a key were added, updated or removed. */
   change: [PresenceChange<Value>]
+  /** An entry of another process does not match the schema, and is hidden. */
   invalid: [InvalidEntry]
 }
 

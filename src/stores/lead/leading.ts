@@ -16,7 +16,8 @@ import { type EndTerm, type LeadOptions, lead, type TtlBounds, validateTtl, type
 import type { Clock, Lock } from './lock.ts'
 import type { Term } from './term.ts'
 
-export interface Leading<Shown extends Term = Term> {
+/** A store that elects leaders: PostgreSQL, etcd or Consul. */
+export interface Leading<StoreTerm extends Term = Term> {
   /**
    * Runs `work` while this process is the only leader of `name`, and settles with its result once
    * the lock is released. If the term ends first, its signal aborts, and `work` runs again in this
@@ -30,7 +31,7 @@ export interface Leading<Shown extends Term = Term> {
    */
   lead<Value>(
     name: string,
-    work: (term: Shown) => Value | PromiseLike<Value>,
+    work: (term: StoreTerm) => Value | PromiseLike<Value>,
     options?: LeadOptions,
   ): Promise<Value>
 }
