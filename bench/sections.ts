@@ -47,7 +47,7 @@ export const SECTIONS: readonly Section[] = [
   {
     name: 'sweep',
     about: '30 to 1,000 live members, and 3,000 simulated ones',
-    minutes: 13,
+    minutes: 31,
     uses: ['Go', 'namespaces'],
     aliases: ['largest'],
     load: () => import('./sections/sweep.ts'),

@@ -4,7 +4,7 @@
  */
 import { availableParallelism } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { hasOwnNetwork, runInOwnNetwork } from '../../test/support/processes/own-network.ts'
+import { hasOwnNetwork, runInOwnNetwork, trafficSoFar } from '../../test/support/processes/own-network.ts'
 import { PREVIOUS_RELEASE, releasedFolder } from '../../test/support/released.ts'
 import type { Context } from '../../test/support/report/report.ts'
 import { hasSerfLibrary } from '../members/serf-library-process.ts'
@@ -12,6 +12,7 @@ import { hasFirewall } from './firewall.ts'
 import { type Formation, LargeCluster, type Measurement } from './large-cluster.ts'
 import { type IdleCost, measureIdle } from './meter.ts'
 import type { Kind, Pack } from './pack.ts'
+import { MIN_SETTLE_MS, waitForRest } from './rest.ts'
 
 /** The kinds of members in each system, in equal shares. The seed is of the first kind. */
 export const SYSTEMS = {
@@ -89,6 +90,11 @@ export function chooseSystems({ systems, withRelease }: Context, defaults: reado
   return chosen
 }
 
+/** A shorter measurement only shows that the scenario works, so it does not wait for rest. */
+function isFullIdle(idleMs: number): boolean {
+  return idleMs >= MIN_SETTLE_MS
+}
+
 /** A rough estimate for the progress line. */
 export function expectedSeconds(orders: readonly TrialOrder[]): number {
   const secondsOf = ({ system, members, scenarios, joinsPerSecond, repeats, ...order }: TrialOrder) => {
@@ -96,7 +102,7 @@ export function expectedSeconds(orders: readonly TrialOrder[]): number {
     const seconds: Record<Scenario, number> = {
       join: 0,
       burst: 0,
-      idle: order.idleMs / 1_000,
+      idle: (order.idleMs + (isFullIdle(order.idleMs) ? MIN_SETTLE_MS : 0)) / 1_000,
       event: 3 * repeats,
       crash: singles * (system === 'Serf' ? 14 : 6),
       newcomer: 4 * singles,
@@ -159,7 +165,9 @@ async function play(cluster: LargeCluster, order: TrialOrder, isOwnNetwork: bool
   }
 
   await atRest('idle', async () => {
-    trial.idle = await measureIdle(cluster.packs, order.idleMs)
+    if (isFullIdle(order.idleMs))
+      trial.isAbandoned = !(await waitForRest(order.members, isOwnNetwork ? trafficSoFar : undefined))
+    if (!trial.isAbandoned) trial.idle = await measureIdle(cluster.packs, order.idleMs)
   })
   for (let i = 0; i < repeats; i++)
     await atRest('event', async () =>

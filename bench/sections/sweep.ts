@@ -1,4 +1,6 @@
 /** The same measurements at rising member counts: live while the machine carries them, and then simulated. */
+import { pushPullPeriod } from '../../src/gossip/table/protocol-rules.ts'
+import { LAN } from '../../src/options/defaults.ts'
 import type { Cell, Context, Plot, SectionResult } from '../../test/support/report/report.ts'
 import { formatNumber, spreadOf } from '../../test/support/report/statistics.ts'
 import { checkNames } from '../../test/support/usage.ts'
@@ -16,8 +18,9 @@ import {
 } from '../large/trial.ts'
 import { simulate } from '../simulated/scenarios.ts'
 
-const FULL = { sizes: [30, 100, 300, 1_000, 3_000], repeats: 3, idleMs: 10_000 }
-const QUICK = { sizes: [MIN_MEMBERS], repeats: 1, idleMs: 2_000 }
+const FULL = { sizes: [30, 100, 300, 1_000, 3_000], repeats: 3 }
+const QUICK = { sizes: [MIN_MEMBERS], repeats: 1 }
+const QUICK_IDLE_MS = 2_000
 /** Larger clusters are only simulated. */
 const MAX_LIVE_MEMBERS = 2_000
 const SIMULATED = 'Folkmoot, simulated'
@@ -105,7 +108,7 @@ function resultOf(steps: readonly Step[]): SectionResult {
       {
         title: 'Time until every member has the result, and the cost of a member',
         rows: steps.map(({ members, system, cells }) => ({ members, system, ...cells })),
-        note: `">" marks a try that reached its limit. Idle costs are per member, and leave out most push/pulls. Simulated bytes have no IP headers.${overloads.join('')}`,
+        note: `">" marks a try that reached its limit. Idle costs are per member. Except in a quick run, those of live members cover one whole push/pull period of a cluster at rest. Simulated bytes have no IP headers.${overloads.join('')}`,
       },
     ],
     plots: [
@@ -133,7 +136,7 @@ function resultOf(steps: readonly Step[]): SectionResult {
 
 export async function run(context: Context): Promise<SectionResult> {
   checkNames('--systems', context.systems, SYSTEMS)
-  const { repeats, idleMs, ...scope } = context.size === 'quick' ? QUICK : FULL
+  const { repeats, ...scope } = context.size === 'quick' ? QUICK : FULL
   const sizes = [...new Set(context.members ?? scope.sizes)].sort((a, b) => a - b)
   const systems = chooseSystems(context, ['Folkmoot', 'Serf'])
   const runs = context.tries ?? 1
@@ -147,7 +150,7 @@ export async function run(context: Context): Promise<SectionResult> {
           scenarios: ['join', 'idle', 'event', 'crash'],
           joinsPerSecond: context.joinsPerSecond ?? defaultJoinRate(members),
           repeats,
-          idleMs,
+          idleMs: context.size === 'quick' ? QUICK_IDLE_MS : pushPullPeriod(LAN.pushPullInterval, members),
           partitionMs: 0,
           limitMs: context.limitMs,
         }),
