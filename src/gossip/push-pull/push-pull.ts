@@ -7,13 +7,8 @@ import type { UserEvents } from '../events/user-events.ts'
 import type { Admission } from '../membership/admission.ts'
 import type { MemberStatuses } from '../membership/member-status.ts'
 import type { Membership } from '../membership/membership.ts'
-import {
-  BUSY_MESSAGE,
-  type Exchange,
-  type Findings,
-  type Reason,
-  SILENT_CLOSE_MESSAGE,
-} from '../streams/exchange.ts'
+import { BUSY_MESSAGE, type Exchange, type Findings, type Reason } from '../streams/exchange.ts'
+import { dialMember } from '../streams/member-dial.ts'
 import {
   isFramed,
   type PeerStream,
@@ -60,20 +55,9 @@ export class PushPull {
     return this.#streams.dial(ip, port, this.#requestFor(ip, exchange))
   }
 
-  /**
-   * Starts a push/pull with a known member, if it still responds to its name at this address.
-   * Otherwise the address was reused, possibly by a member of another cluster, and a single state
-   * would merge the two clusters. A push/pull names no receiver, so a ping asks for the name.
-   */
+  /** Starts a push/pull with a known member, if it still responds to its name at this address. */
   startWith(member: Uint8Array, ip: string, port: number, exchange: Exchange): number {
-    const verify = (done: Exchange['done']): void =>
-      this.#streams.ping(ip, port, member, this.#context.settings.tcpTimeout, (error, findings) => {
-        // A busy member may also close the connection without a response.
-        if (error === SILENT_CLOSE_MESSAGE)
-          done('another member answers there', { overload: 'possible', isNameUnanswered: true })
-        else done(error, findings)
-      })
-    return this.#streams.dial(ip, port, { ...this.#requestFor(ip, exchange), verify })
+    return dialMember(this.#streams, member, ip, port, this.#requestFor(ip, exchange))
   }
 
   /**

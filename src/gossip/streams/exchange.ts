@@ -30,6 +30,10 @@ export interface Findings {
   overload?: Overload
   /** The ping for the expected name was closed without an ack, as a member with another name does. */
   isNameUnanswered?: true
+  /** The other end has closed or reset the connection before its response was complete. */
+  isClosed?: true
+  /** The first few members of the peer's state that were not in the member table. */
+  newNames?: readonly string[]
 }
 
 /** An outgoing push/pull. `done` is called once, with the error or an empty string. */

@@ -1,13 +1,14 @@
 /**
- * TCP streams, with one message in each direction and one deadline for the whole exchange. The
- * environment owns the sockets; this file handles only bytes and deadlines.
+ * TCP streams, with one message in each direction and one deadline for the whole exchange. Only a
+ * ping with `More` is followed by a second exchange: see `member-dial.ts`. The environment
+ * owns the sockets; this file handles only bytes and deadlines.
  *
  *     accepted --> message --+-- ping ------> ack
  *                            +-- watch ping: ack, and the stream stays open (`watched-streams.ts`)
  *                            +-- link ping: the stream goes to `link-relay.ts`
  *                            +-- push/pull -> forwarded, answered with this node's state
  *                            '-- user ------> forwarded
- *     dialled  --> connected --> (verified) --> request --> response
+ *     dialled  --> connected --> (ping --> ack) --> request --> response
  *
  * The deadline is absolute, so a peer cannot keep a stream open by trickling bytes.
  */
@@ -27,7 +28,15 @@ import {
 } from '../../wire/framing/stream-reader.ts'
 import { StreamWriter, writeStream } from '../../wire/framing/stream-writer.ts'
 import { MAX_PEER_NAME_BYTES } from '../../wire/messages/claim.ts'
-import { type Ping, readAck, readPing, writeAck, writeError, writePing } from '../../wire/messages/pings.ts'
+import {
+  type Ack,
+  type Ping,
+  readAck,
+  readPing,
+  writeAck,
+  writeError,
+  writePing,
+} from '../../wire/messages/pings.ts'
 import type { GossipContext } from '../context.ts'
 import type { GossipEnvironment } from '../environment.ts'
 import {
@@ -59,11 +68,6 @@ export type StreamMessage = RemoteState | Extract<StreamStep, { kind: 'user' }>
  */
 export interface StateRequest {
   kind: 'push-pull'
-  /**
-   * Finds out who has the address, and must call `done` in a bounded time. It starts when the stream
-   * is connected, so a process that takes the address later cannot be at the other end.
-   */
-  verify?(done: Exchange['done']): void
   /** Writes the message in slices, as `encode` returns it. */
   write(): Generator<void, Uint8Array>
   answered(state: RemoteState): void
@@ -73,28 +77,33 @@ export interface StateRequest {
 /** What the timeout of a ping limits. After a `dial` in time, the ack may take `tcpTimeout`. */
 export type TimeoutScope = 'ack' | 'dial'
 
-interface PingRequest {
+export interface PingRequest {
   kind: 'ping'
-  seqNo: number
   name: Uint8Array
   timeoutOf: TimeoutScope
+  /** Takes over the stream if the ack allows that. `answered` is then not called. */
+  next?: StateRequest
   answered(): void
   failed(error: string, findings: Findings): void
 }
 
 interface Stream extends InboundStream, StreamEnds {
   readonly id: number
+  /** The ID of the first stream, if a push/pull needs several. */
+  readonly exchangeId: number
   received: number
   /**
    * Undefined once the message is complete, so that its buffer is not retained until the deadline.
    */
   reader: StreamReader | undefined
   /** Undefined on streams that peers opened. */
-  readonly request: StateRequest | PingRequest | undefined
+  request: StateRequest | PingRequest | undefined
   deadlineAt: number
   isConnected: boolean
   /** The message is complete. More bytes are ignored. */
   isSettled: boolean
+  /** It carries its second exchange. A third would let a peer renew the deadline without end. */
+  isContinued: boolean
 }
 
 /** A ping that asks to turn its stream into a link. */
@@ -164,13 +173,14 @@ export class TcpStreams {
 
   /**
    * Dials a member for a push/pull. Returns the stream's ID: dialled streams count down, accepted
-   * ones up.
+   * ones up. A further stream of the same push/pull passes the first ID as `exchangeId`.
    */
-  dial(ip: string, port: number, request: StateRequest): number {
+  dial(ip: string, port: number, request: StateRequest | PingRequest, exchangeId?: number): number {
     const { self, clock, settings } = this.#context
     this.#dialled -= 1
     // A muted node must appear dead, so its streams time out immediately.
-    this.#add(this.#dialled, request, ip, self.isMuted ? clock.now : clock.now + settings.tcpTimeout)
+    const deadlineAt = self.isMuted ? clock.now : clock.now + settings.tcpTimeout
+    this.#add(this.#dialled, request, ip, deadlineAt, exchangeId)
     if (!self.isMuted) this.#environment.dial(this.#dialled, ip, port)
     return this.#dialled
   }
@@ -191,7 +201,6 @@ export class TcpStreams {
     this.#dialled -= 1
     const request: PingRequest = {
       kind: 'ping',
-      seqNo: -this.#dialled >>> 0,
       name,
       timeoutOf,
       answered: () => done('', {}),
@@ -205,8 +214,8 @@ export class TcpStreams {
    * Drops a dialled stream without calling its request. A state that was received already
    * is still merged.
    */
-  cancel(id: number): void {
-    if (this.#open.delete(id)) this.#environment.destroy(id)
+  cancel(exchangeId: number): void {
+    for (const stream of this.#open.values()) if (stream.exchangeId === exchangeId) this.#close(stream)
   }
 
   receive(mail: StreamMail): void {
@@ -257,15 +266,18 @@ export class TcpStreams {
     if (stream?.request === undefined) return
     const { request } = stream
     stream.isConnected = true
-    if (request.kind === 'ping') return this.#sendPing(stream, request)
-    if (request.verify === undefined) return this.#startRequest(stream, request)
-    stream.deadlineAt = Number.POSITIVE_INFINITY
-    request.verify((error, findings) => {
-      if (!this.#open.has(id)) return
-      if (error === '') return this.#startRequest(stream, request)
-      this.#close(stream)
-      request.failed(error, findings)
-    })
+    if (request.kind === 'ping') this.#sendPing(stream, request)
+    else this.#startRequest(stream, request)
+  }
+
+  /** Prepares a stream for the push/pull that follows its ping. */
+  #continue(stream: Stream, side: StreamSide): void {
+    const { framing, clock, settings } = this.#context
+    stream.reader = new StreamReader(framing, side)
+    stream.isSettled = false
+    stream.isContinued = true
+    // One timeout is for the round trip, so that the state has as much time as on a new stream.
+    stream.deadlineAt = clock.now + 2 * settings.tcpTimeout
   }
 
   #onData(id: number, bytes: Uint8Array): void {
@@ -324,10 +336,14 @@ export class TcpStreams {
     this.#close(stream)
     if (stream.request !== undefined) {
       if (error === '')
-        stream.request.failed(SILENT_CLOSE_MESSAGE, { refusal: 'label', overload: 'possible' })
+        stream.request.failed(SILENT_CLOSE_MESSAGE, {
+          refusal: 'label',
+          overload: 'possible',
+          isClosed: true,
+        })
       // Members close streams when one address has too many, so a broken connection may
       // have this cause.
-      else stream.request.failed(error, stream.isConnected ? { overload: 'possible' } : {})
+      else stream.request.failed(error, stream.isConnected ? { overload: 'possible', isClosed: true } : {})
     } else if ((stream.reader?.received ?? 0) > 0) this.#context.counters.add('drop.stream-cut-short')
   }
 
@@ -341,10 +357,10 @@ export class TcpStreams {
     }
   }
 
-  #add(id: number, request: Stream['request'], ip: string, deadlineAt: number): void {
+  #add(id: number, request: Stream['request'], ip: string, deadlineAt: number, exchangeId = id): void {
     const reader = new StreamReader(this.#context.framing, request === undefined ? 'opener' : 'reply')
-    const state = { received: 0, isConnected: false, isSettled: false, ...STILL_OPEN }
-    this.#open.set(id, { id, reader, request, ip, deadlineAt, ...state })
+    const state = { received: 0, isConnected: false, isSettled: false, isContinued: false, ...STILL_OPEN }
+    this.#open.set(id, { id, exchangeId, reader, request, ip, deadlineAt, ...state })
   }
 
   #advance(stream: Stream, reader: StreamReader): void {
@@ -423,7 +439,9 @@ export class TcpStreams {
       )
         return void this.#open.delete(id)
     } else {
-      this.#write(stream, writeStream(writeAck(ping.seqNo, null, { watch: true }), framing, 'reply'))
+      const more = ping.more === true && !stream.isContinued
+      this.#write(stream, writeStream(writeAck(ping.seqNo, null, { watch: true, more }), framing, 'reply'))
+      if (more) return this.#continue(stream, 'opener')
       // A member that has given up on this response has already sent its reason for closing.
       if (ping.watch && !reader?.hasTrailingBytes && this.#watch(stream, toLatin(ping.sourceNode))) return
     }
@@ -444,9 +462,8 @@ export class TcpStreams {
   }
 
   #startRequest(stream: Stream, request: StateRequest): void {
-    const { counters, tasks, clock, settings } = this.#context
+    const { counters, tasks, clock } = this.#context
     counters.add('memberlist.tcp.connect')
-    stream.deadlineAt = Math.min(stream.deadlineAt, clock.now + settings.tcpTimeout)
     tasks.add(this.#sendRequest(stream, request, clock.now))
   }
 
@@ -456,11 +473,12 @@ export class TcpStreams {
     if (this.#open.get(stream.id) === stream) this.#write(stream, bytes)
   }
 
-  #sendPing(stream: Stream, { seqNo, name, timeoutOf }: PingRequest): void {
+  #sendPing(stream: Stream, { name, timeoutOf, next }: PingRequest): void {
     const { self, framing, clock, settings } = this.#context
     if (timeoutOf === 'dial') stream.deadlineAt = clock.now + settings.tcpTimeout
     const source = { sourceAddress: null, sourcePort: 0, sourceNode: self.name }
-    this.#write(stream, writeStream(writePing({ seqNo, node: name, ...source }), framing, 'opener'))
+    const ping = writePing({ seqNo: seqNoOf(stream), node: name, more: next !== undefined, ...source })
+    this.#write(stream, writeStream(ping, framing, 'opener'))
   }
 
   /** Logs rejections that are caused by a wrong label or key. */
@@ -472,17 +490,29 @@ export class TcpStreams {
 
   /** Handles the answer on a stream that this node has dialled. */
   #conclude(stream: Stream, request: StateRequest | PingRequest, step: StreamStep): void {
+    if (request.kind === 'ping' && step.kind === 'ack')
+      return this.#onAck(stream, request, readAck(step.bytes, step.start, step.end))
     this.#close(stream)
-    if (request.kind === 'ping' && step.kind === 'ack') {
-      if (readAck(step.bytes, step.start, step.end)?.seqNo === request.seqNo) request.answered()
-      else request.failed('answered another ping', {})
-    } else if (request.kind !== 'ping' && step.kind === 'push-pull') request.answered(step)
+    if (request.kind !== 'ping' && step.kind === 'push-pull') request.answered(step)
     else {
       if (step.kind === 'refused') this.#warnOfUnknownPeer(stream, step.reason)
       if (step.kind !== 'err') this.#context.counters.add('drop.stream-answer')
       const { error, findings } = describeRefusal(step, this.#likelyRefusal)
       request.failed(error, findings)
     }
+  }
+
+  #onAck(stream: Stream, request: PingRequest, ack: Ack | undefined): void {
+    const isAnswer = ack?.seqNo === seqNoOf(stream)
+    // The deadline can close a stream while a long ack is being decoded.
+    if (isAnswer && ack.more && request.next !== undefined && this.#open.has(stream.id)) {
+      stream.request = request.next
+      this.#continue(stream, 'reply')
+      return this.#startRequest(stream, request.next)
+    }
+    this.#close(stream)
+    if (isAnswer) request.answered()
+    else request.failed('answered another ping', {})
   }
 
   /** The likely cause of an error message from a peer. */
@@ -508,6 +538,11 @@ export class TcpStreams {
     this.#environment.end(stream.id)
     recordEnd(stream, 'ours')
   }
+}
+
+/** The sequence number of the ping on a dialled stream. */
+function seqNoOf({ id }: Stream): number {
+  return -id >>> 0
 }
 
 /** Whether messages are compressed or encrypted, which lowers the limit for their length. */

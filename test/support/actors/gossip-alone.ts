@@ -182,10 +182,7 @@ export class LoneGossip {
         this.gossip.receive({ type: 'stream-closed', stream, error: 'connect ECONNREFUSED' }, this.now)
         continue
       }
-      const pending = this.dialled.length
       this.gossip.receive({ type: 'stream-connected', stream }, this.now)
-      // A push/pull with a known member waits for the ping that it has just dialled.
-      if (this.dialled.length > pending) continue
       const framing = { compression: false, label: new Uint8Array(0) }
       const streamReader = new StreamReader(framing, 'opener')
       for (const bytes of this.written.get(stream) ?? []) streamReader.push(bytes)
