@@ -1,8 +1,12 @@
 /**
  * Assigns watchers by a hash ring of the member names: each member is watched by its successors. All
  * members compute the same ring from their tables. Successors at the member's own IP address come
- * last, since they would fail with its host.
+ * later, since they would fail with its host.
+ *
+ * Serf agents close a watch connection, so a Folkmoot member ranks them last. They are not left out,
+ * because an agent of Folkmoot looks like one of Serf until its process stamp arrives.
  */
+import { hasLinks } from '../events/direct-events.ts'
 import type { MemberTable } from '../table/member-table.ts'
 import { isActive, NODE_STATE } from '../table/protocol-rules.ts'
 
@@ -34,7 +38,7 @@ export function followers(
     if (other === row || !counts(members.state[other])) continue
     let distance = (positionOf(members, other) - from) >>> 0
     if (rows.length === count && distance >= distances[count - 1]) continue
-    if (members.sharesAddress(row, other)) distance += RING_SIZE
+    distance += penaltyOf(members, row, other)
     if (rows.length === count && distance >= distances[count - 1]) continue
     let at = rows.length
     while (at > 0 && distances[at - 1] > distance) at -= 1
@@ -55,7 +59,11 @@ export function followers(
 export class RingNeighbors {
   /** Active members that follow this one, nearest first. */
   watchers: readonly number[] = []
-  /** Includes suspects. A suspect watches nobody, so the next member takes its place. */
+  /**
+   * Includes suspects. A suspect watches nobody, so the next member takes its place. Serf agents in
+   * between do count: a member of 0.7 does not dial past many of them, and its missing connection
+   * must not be taken as evidence. A member that does connect is watched by that connection.
+   */
   watched: readonly number[] = []
   readonly #members: MemberTable
   readonly #watcherCount: number
@@ -68,7 +76,7 @@ export class RingNeighbors {
     members.observe((row) => this.#onChange(row))
   }
 
-  /** The member in this row has changed its state or its address. */
+  /** The member in this row has changed its state or its address, or has got a stamp. */
   #onChange(row: number): void {
     const arc = this.#arc
     if (arc !== undefined && (positionOf(this.#members, row) - arc.start) >>> 0 <= arc.length)
@@ -83,7 +91,7 @@ export class RingNeighbors {
     this.watchers = followers(members, row, this.#watcherCount, isActive)
     const last = this.watchers.at(this.#watcherCount - 1)
     const ahead =
-      last === undefined || members.sharesAddress(row, last)
+      last === undefined || penaltyOf(members, row, last) > 0
         ? RING_SIZE
         : (positionOf(members, last) - position) >>> 0
     const behind = this.#findWatched(row)
@@ -130,6 +138,18 @@ function predecessors(members: MemberTable, row: number): { row: number; distanc
     if (before.length > MAX_PREDECESSORS) before.pop()
   }
   return before
+}
+
+/** What is added to the distance of `other`, so that better watchers of `row` come before it. */
+function penaltyOf(members: MemberTable, row: number, other: number): number {
+  const forHost = members.sharesAddress(row, other) ? RING_SIZE : 0
+  const forKind = !isFolkmoot(members, other) && isFolkmoot(members, row) ? 2 * RING_SIZE : 0
+  return forHost + forKind
+}
+
+/** Folkmoot's agents and Consul nodes have no links, but they have a stamp. */
+function isFolkmoot(members: MemberTable, row: number): boolean {
+  return hasLinks(members, row) || members.stamp(row) !== undefined
 }
 
 function isAlive(state: number): boolean {

@@ -17,7 +17,7 @@ import type { WatchedStreams } from '../streams/watched-streams.ts'
 import { NODE_STATE } from '../table/protocol-rules.ts'
 import { RingNeighbors, WATCHERS_PER_MEMBER } from './watch-ring.ts'
 
-/** Spare candidates, which replace watchers that do not keep the connection open, such as Serf agents. */
+/** Spare candidates, which replace watchers that cannot be reached or do not keep the connection open. */
 const SPARE_MEMBERS = 9
 /**
  * The delay before watchers are chosen again, which batches the changes of a forming cluster.

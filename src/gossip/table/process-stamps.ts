@@ -17,8 +17,10 @@ export class ProcessStamps {
   readonly #incarnation = new NumberColumn(1)
   readonly #isShared = new NumberColumn(1)
   readonly #listedAt = new NumberColumn(1)
+  readonly #onFirstStamp: (row: number) => void
 
-  constructor() {
+  constructor(onFirstStamp: (row: number) => void) {
+    this.#onFirstStamp = onFirstStamp
     this.#listedAt.set(0, FIRST_INCARNATION)
   }
 
@@ -45,6 +47,7 @@ export class ProcessStamps {
 
   set(row: number, stamp: ProcessStamp, listedAt: number): void {
     const entry = this.#entryOf(row) || this.#add(row)
+    if (this.#id.get(entry) === 0) this.#onFirstStamp(row)
     this.#id.set(entry, stamp.id)
     this.#generation.set(entry, stamp.generation)
     this.#since.set(entry, stamp.since)

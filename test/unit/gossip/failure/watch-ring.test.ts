@@ -4,6 +4,7 @@ import { followers, RingNeighbors } from '../../../../src/gossip/failure/watch-r
 import { MemberTable } from '../../../../src/gossip/table/member-table.ts'
 import { isActive, NODE_STATE } from '../../../../src/gossip/table/protocol-rules.ts'
 import { SeededRandom } from '../../../../src/util/random.ts'
+import { VERSIONS } from '../../../support/actors/gossip-alone.ts'
 import { utf8 } from '../../../support/text.ts'
 
 const STATES = [NODE_STATE.alive, NODE_STATE.alive, NODE_STATE.suspect, NODE_STATE.dead]
@@ -60,4 +61,42 @@ test('makes no pass over a large table for most joins', (t) => {
     neighbors.update(0)
   }
   assert.equal(reads.mock.callCount(), 0)
+})
+
+const STAMP = { id: 7, generation: 1, since: 1, incarnation: 1, isShared: false }
+
+/** Row 0 is a Folkmoot member among Serf agents. `ring` has the others in their order. */
+function amongAgents() {
+  const { members, neighbors } = ringOf(60, 60_000)
+  const ring = followers(members, 0, 60, isActive)
+  members.setVersions(0, VERSIONS, 0)
+  return { members, neighbors, ring }
+}
+
+test('ranks Folkmoot members before nearer Serf agents', () => {
+  const { members, neighbors, ring } = amongAgents()
+  for (const at of [20, 40]) members.setVersions(ring[at], VERSIONS, 0)
+  neighbors.update(0)
+  assert.deepEqual(neighbors.watchers.slice(0, 3), [ring[20], ring[40], ring[0]])
+})
+
+test('chooses a member without links as soon as its stamp arrives', () => {
+  const { members, neighbors, ring } = amongAgents()
+  neighbors.update(0)
+  members.stamps.set(ring[30], STAMP, 0)
+  neighbors.update(0)
+  assert.equal(neighbors.watchers[0], ring[30])
+})
+
+test('keeps the order of the ring among Folkmoot members with and without links', () => {
+  const { members, neighbors, ring } = amongAgents()
+  for (const row of ring) members.stamps.set(row, STAMP, 0)
+  members.setVersions(ring[20], VERSIONS, 0)
+  neighbors.update(0)
+  assert.deepEqual(neighbors.watchers, ring.slice(0, 12))
+})
+
+test('keeps the order of the ring behind a Serf agent', () => {
+  const { members, ring } = amongAgents()
+  assert.deepEqual(followers(members, ring[0], 3, isActive), ring.slice(1, 4))
 })
