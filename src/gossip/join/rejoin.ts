@@ -21,6 +21,7 @@ import type { GossipContext } from '../context.ts'
 import type { LeftAddresses } from '../membership/left-addresses.ts'
 import type { OldEvents } from '../streams/exchange.ts'
 import { type RememberedMember, rememberedMembers } from '../table/remembered.ts'
+import { LeftSeedWarnings } from './left-seed-warnings.ts'
 import { withoutLiveMember } from './live-addresses.ts'
 import { RetrySchedule } from './retry-schedule.ts'
 import type { JoinRequest, UndialedSeeds } from './seed-dialer.ts'
@@ -55,6 +56,7 @@ const HAS_LEFT = 'the member there has left the cluster'
 export class Rejoin {
   readonly #context: GossipContext
   readonly #leftAddresses: LeftAddresses
+  readonly #leftSeedWarnings: LeftSeedWarnings
   readonly #schedule: RetrySchedule
   /** From the options and from successful joins. */
   readonly #seeds = new BoundedSet<string>(MAX_SEEDS)
@@ -76,6 +78,7 @@ export class Rejoin {
     const { minInterval, maxInterval } = context.settings.rejoin
     this.#context = context
     this.#leftAddresses = leftAddresses
+    this.#leftSeedWarnings = new LeftSeedWarnings(context)
     this.#schedule = new RetrySchedule(context, minInterval, maxInterval)
   }
 
@@ -216,6 +219,9 @@ export class Rejoin {
           this.#seeds.has(seed) || this.#dynamicSeeds.has(seed)
             ? this.#leftAddresses.nameAt(ip, port)
             : this.#remembered.get(seed),
+        askedForName: (seed, address, name, findings) => {
+          if (this.#isConfigured(seed)) this.#leftSeedWarnings.onExchange(seed, address, name, findings)
+        },
         skipReason: (seed, { ip, port }) =>
           this.#leftAddresses.nameAt(ip, port) === undefined || this.#isConfigured(seed) ? '' : HAS_LEFT,
         done: (outcomes, undialed) => this.#onDone(outcomes, undialed),

@@ -44,6 +44,8 @@ export interface JoinRequest {
   countsSeeds?: boolean
   /** The only member that may get this member's state at a seed. Undefined if any member may. */
   expectedName?(seed: string, address: ResolvedAddress): Uint8Array | undefined
+  /** Called after each push/pull with an expected name, whatever its result. */
+  askedForName?(seed: string, address: ResolvedAddress, name: Uint8Array, findings: Findings): void
   /** Why an address must not be dialed, or an empty string. */
   skipReason?(seed: string, address: ResolvedAddress): string
   /**
@@ -445,8 +447,11 @@ export class SeedDialer {
     dial.state = 'open'
     dial.startedAt = this.#now
     dial.attempts += 1
-    const done = (error: string, { peerEntry = ABSENT, refusal, overload, isNameUnanswered }: Findings) => {
+    const done = (error: string, findings: Findings) => {
       if (dial.state !== 'open') return
+      const { peerEntry = ABSENT, refusal, overload, isNameUnanswered } = findings
+      if (dial.expectedName !== undefined)
+        join.request.askedForName?.(dial.outcomes[0].seed, dial.address, dial.expectedName, findings)
       if (error === '') this.#reach(join, dial, peerEntry)
       // A Serf agent logs each ping for another name, and the next rejoin asks again anyway.
       else if (overload === undefined || isNameUnanswered || !this.#scheduleRetry(dial, overload))
