@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { connect, createServer } from 'node:net'
 import { pipeline } from 'node:stream'
 
-/** Each target is `{ host, port }`. */
+/** @param {{ host: string, port: number }[]} targets */
 export function createBalancer(targets) {
   let turn = 0
   return createServer({ noDelay: true }, async (client) => {

@@ -16,10 +16,17 @@ const MAX_ENTRIES = 10_000
 // A directory stands in for your database.
 await mkdir(DATABASE, { recursive: true })
 const database = {
+  /** @param {string} key */
   async read(key) {
     console.log(`${NAME} reads ${key}`)
-    return readFile(join(DATABASE, key), 'utf8').catch((error) => (error.code === 'ENOENT' ? '' : Promise.reject(error)))
+    return readFile(join(DATABASE, key), 'utf8').catch((error) =>
+      error.code === 'ENOENT' ? '' : Promise.reject(error),
+    )
   },
+  /**
+   * @param {string} key
+   * @param {string} value
+   */
   async write(key, value) {
     const draft = join(DATABASE, `.${randomUUID()}`)
     await writeFile(draft, value)
@@ -27,17 +34,29 @@ const database = {
   },
 }
 
-const cluster = await Cluster.create({ nodeName: NAME, bind: `${HOST}:${CLUSTER_PORT}`, seeds: SEEDS.split(',') })
-// The member has shut down by itself.
-for (const event of ['fatal', 'conflict-lost'])
-  cluster.on(event, (cause) => {
-    console.error(event, cause)
-    process.exit(1)
-  })
+// Only members with this role own keys. The cluster can also have agents, scripts and other services.
+const tags = { role: 'cache' }
+const cluster = await Cluster.create({
+  nodeName: NAME,
+  tags,
+  bind: `${HOST}:${CLUSTER_PORT}`,
+  seeds: SEEDS?.split(','),
+})
+
+// The member has shut down by itself. Exit, so that the platform starts a new process.
+cluster.on('fatal', exit)
+cluster.on('conflict-lost', exit)
+
+/** @param {unknown} cause */
+function exit(cause) {
+  console.error('the member has shut down', cause)
+  process.exit(1)
+}
 
 /** Promises, so that concurrent requests share one read, and an invalidation also discards a read in flight. */
 const entries = new Map()
 
+/** @param {string} key */
 function load(key) {
   if (!entries.has(key)) {
     if (entries.size >= MAX_ENTRIES) entries.delete(entries.keys().next().value)
@@ -54,14 +73,19 @@ cluster.on('user-event', (event) => event.name === 'invalidate' && entries.delet
 // A writer can crash between its write and its event. Any key may be affected, whichever members are named.
 cluster.on('resync', () => entries.clear())
 
+/** @param {string} key */
 async function get(key) {
   try {
-    return (await cluster.request(cluster.owner(key), 'get', key, { timeout: 2_000 })).text()
+    return (await cluster.request(cluster.owner(key, { tags }), 'get', key, { timeout: 2_000 })).text()
   } catch {
     return database.read(key) // The owner is unreachable, and no other member has taken over yet.
   }
 }
 
+/**
+ * @param {string} key
+ * @param {string} value
+ */
 async function put(key, value) {
   await database.write(key, value)
   // Unlike publish(), a user event also reaches members that are partitioned right now.
@@ -70,13 +94,15 @@ async function put(key, value) {
 
 const server = createServer(async (request, response) => {
   if (!server.listening) response.setHeader('connection', 'close')
-  const [, key, query] = /^\/([\w-]{1,100})(?:\?(.*))?$/.exec(request.url) ?? []
+  const [, key, query] = /^\/([\w-]{1,100})(?:\?(.*))?$/.exec(request.url ?? '') ?? []
   if (key === undefined) return response.writeHead(404).end()
   try {
     response.setHeader('content-type', 'text/plain; charset=utf-8')
-    response.end(await (request.method === 'PUT' ? put(key, new URLSearchParams(query).get('value') ?? '') : get(key)))
+    response.end(
+      await (request.method === 'PUT' ? put(key, new URLSearchParams(query).get('value') ?? '') : get(key)),
+    )
   } catch (error) {
-    response.writeHead(503).end(error.message)
+    response.writeHead(503).end(String(error))
   }
 })
 
@@ -85,4 +111,4 @@ handleSignals(cluster, {
   drain: { until: () => new Promise((resolve) => server.close(resolve)) },
   ended: () => server.closeAllConnections(),
 })
-server.listen(PORT, HOST, () => console.log(`${NAME} is ready at http://${HOST}:${PORT}`))
+server.listen(Number(PORT), HOST, () => console.log(`${NAME} is ready at http://${HOST}:${PORT}`))

@@ -14,15 +14,30 @@ const OFFLINE_DELAY_MS = 5_000
 const MAX_LENGTH = { user: 40, text: 2_000 }
 
 const { NAME, HOST, PORT, CLUSTER_PORT, SEEDS } = process.env
-const cluster = await Cluster.create({ nodeName: NAME, bind: `${HOST}:${CLUSTER_PORT}`, seeds: SEEDS.split(',') })
+
+// Only members with this role run the chat. The cluster can also have agents, scripts and other services.
+const tags = { role: 'chat' }
+const cluster = await Cluster.create({
+  nodeName: NAME,
+  tags,
+  bind: `${HOST}:${CLUSTER_PORT}`,
+  seeds: SEEDS?.split(','),
+})
 
 // The member has shut down by itself. Exit, so that the platform starts a new process.
-for (const event of ['fatal', 'conflict-lost'])
-  cluster.on(event, (cause) => {
-    console.error(event, cause)
-    process.exit(1)
-  })
+cluster.on('fatal', exit)
+cluster.on('conflict-lost', exit)
 
+/** @param {unknown} cause */
+function exit(cause) {
+  console.error('the member has shut down', cause)
+  process.exit(1)
+}
+
+/**
+ * @param {string} file
+ * @param {string} type
+ */
 const read = (file, type) => ({ type, body: readFileSync(new URL(file, import.meta.url)) })
 const files = new Map([
   ['/', read('chat.html', 'text/html')],
@@ -30,25 +45,28 @@ const files = new Map([
   ['/hand-over.mjs', read('hand-over.mjs', 'text/javascript')],
 ])
 const server = createServer((request, response) => {
-  const file = files.get(request.url.split('?')[0])
+  const file = files.get(request.url?.split('?')[0] ?? '')
   if (file === undefined) response.writeHead(404).end()
   else response.writeHead(200, { 'content-type': `${file.type}; charset=utf-8` }).end(file.body)
 })
 // Without HTTP long-polling, a load balancer needs no sticky sessions.
-const io = new Server(server, { adapter: await createAdapter(cluster), transports: ['websocket'] })
+const io = new Server(server, { adapter: await createAdapter(cluster, { tags }), transports: ['websocket'] })
 const handOver = prepareHandOver(io)
 
 // Each connection is an entry under the name of its user. The entries of a crashed instance vanish.
-const online = await presence(cluster, 'online')
-const users = () => [...online.keys()].sort().map((user) => ({ user, instance: online.get(user).at(-1).name }))
+const online = await presence(cluster, 'online', { tags })
+const users = () =>
+  [...online.keys()].sort().map((user) => ({ user, instance: online.get(user).at(-1)?.name }))
 
-let timer
-online.on('change', () => {
-  // Every instance gets every change, so each notifies only its own clients. A longer list is sent less often.
-  timer ??= setTimeout(() => {
-    timer = undefined
-    io.local.emit('online', users())
-  }, 100 + 3 * online.size)
+let isUpdateScheduled = false
+online.on('change', async () => {
+  if (isUpdateScheduled) return
+  isUpdateScheduled = true
+  // A longer list is sent less often.
+  await sleep(100 + 3 * online.size)
+  isUpdateScheduled = false
+  // Every instance gets every change, so each notifies only its own clients.
+  io.local.emit('online', users())
 })
 
 let lastRemoval = Promise.resolve()
@@ -80,4 +98,4 @@ async function closeServer() {
 }
 
 handleSignals(cluster, { drain: { until: closeServer } })
-server.listen(PORT, HOST, () => console.log(`${NAME} is ready at http://${HOST}:${PORT}`))
+server.listen(Number(PORT), HOST, () => console.log(`${NAME} is ready at http://${HOST}:${PORT}`))

@@ -6,7 +6,11 @@ const HAND_OVER_TIMEOUT_MS = 10_000
 /** Must exceed the number of messages that arrive during one move. */
 const MAX_REMEMBERED_IDS = 10_000
 
-/** Returns a function that stops listening, and resolves when the clients have moved or after 10 s. */
+/**
+ * Returns a function that stops listening, and resolves when the clients have moved or after 10 s.
+ *
+ * @param {import('socket.io').Server} io
+ */
 export function prepareHandOver(io) {
   let isMoving = false
   io.on('connection', (socket) => {
@@ -31,6 +35,10 @@ export function prepareHandOver(io) {
 /**
  * `open()` returns a new socket, made with `forceNew: true`. `onMessage` gets each `message` event once,
  * by its `id`. The property `socket` of the result is the one to send with.
+ *
+ * @template {{ id: unknown }} Message
+ * @param {() => import('socket.io-client').Socket} open
+ * @param {(message: Message) => void} onMessage
  */
 export function follow(open, onMessage) {
   const ids = new Set()

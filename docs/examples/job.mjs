@@ -2,41 +2,56 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Cluster, handleSignals } from 'folkmoot'
 
-const { NAME, HOST, CLUSTER_PORT, SEEDS, PERIOD_MS = 2_000 } = process.env
+const { NAME, HOST, CLUSTER_PORT, SEEDS } = process.env
+const PERIOD_MS = Number(process.env.PERIOD_MS ?? 2_000)
 const JOB = 'report'
 
+/** @param {number} period */
 async function runJob(period) {
   console.log(`${NAME} runs the job for period ${period}`)
 }
 
-const cluster = await Cluster.create({ nodeName: NAME, bind: `${HOST}:${CLUSTER_PORT}`, seeds: SEEDS.split(',') })
-// The member has shut down by itself.
-for (const event of ['fatal', 'conflict-lost'])
-  cluster.on(event, (cause) => {
-    console.error(event, cause)
-    process.exit(1)
-  })
+// Only members with this role run the job. The cluster can also have agents, scripts and other services.
+const tags = { role: 'job' }
+const cluster = await Cluster.create({
+  nodeName: NAME,
+  tags,
+  bind: `${HOST}:${CLUSTER_PORT}`,
+  seeds: SEEDS?.split(','),
+})
+
+// The member has shut down by itself. Exit, so that the platform starts a new process.
+cluster.on('fatal', exit)
+cluster.on('conflict-lost', exit)
+
+/** @param {unknown} cause */
+function exit(cause) {
+  console.error('the member has shut down', cause)
+  process.exit(1)
+}
 
 const currentPeriod = () => Math.floor(Date.now() / PERIOD_MS)
-const isOwner = () => cluster.owner(JOB)?.name === NAME
+const isOwner = () => cluster.owner(JOB, { tags })?.name === NAME
 
 /** The last period that any member has claimed, or 0. Every member keeps it, so it survives restarts. */
 let claimed = 0
 
 cluster.subscribe(JOB, (message) => {
   claimed = Math.max(claimed, message.json())
-  return { claimed, owner: cluster.owner(JOB)?.name }
+  return { claimed, owner: cluster.owner(JOB, { tags })?.name }
 })
 
-/** Exchanges `claimed` with all live members. Returns whether they all see this member as the owner. */
+/** Exchanges `claimed` with all live instances. Returns whether they all see this member as the owner. */
 async function synchronize() {
+  /** @param {import('folkmoot').Member} member */
   const ask = async (member) => {
-    const state = (await cluster.request(member, JOB, String(claimed))).json()
+    const reply = await cluster.request(member, JOB, String(claimed))
+    const state = JSON.parse(reply.text())
     claimed = Math.max(claimed, state.claimed)
     return state.owner
   }
-  const results = await Promise.allSettled(cluster.members({ status: 'alive' }).map(ask))
-  return results.every(({ value }) => value === NAME)
+  const results = await Promise.allSettled(cluster.members({ tags, status: 'alive' }).map(ask))
+  return results.every((result) => result.status === 'fulfilled' && result.value === NAME)
 }
 
 async function runIfDue() {

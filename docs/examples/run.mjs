@@ -23,10 +23,18 @@ const children = new Map()
 const balancer = createBalancer(numbers.map((number) => ({ host: HOST, port: 3000 + number })))
 let isStopping = false
 
+/** @param {number} number */
 function start(number) {
   if (isStopping) return
   const NAME = `${example}-${number}`
-  const env = { ...process.env, NAME, HOST, PORT: 3000 + number, CLUSTER_PORT: 7950 + number, SEEDS }
+  const env = {
+    ...process.env,
+    NAME,
+    HOST,
+    PORT: `${3000 + number}`,
+    CLUSTER_PORT: `${7950 + number}`,
+    SEEDS,
+  }
   const child = spawn(process.execPath, [program], { env, stdio: 'inherit' })
   children.set(number, child)
   console.log(`${NAME} has process ID ${child.pid}`)
@@ -38,6 +46,7 @@ function start(number) {
   })
 }
 
+/** @param {number} status */
 function stop(status) {
   if (isStopping) return
   isStopping = true
@@ -48,10 +57,15 @@ function stop(status) {
   for (const child of children.values()) child.kill('SIGTERM')
 }
 
-/** Prints the address as soon as an instance responds there. */
+/**
+ * Prints the address as soon as an instance responds there.
+ *
+ * @param {string} url
+ */
 async function announce(url) {
   while (!isStopping) {
-    if (await fetch(url, { method: 'HEAD', headers: { connection: 'close' } }).catch(() => false)) return console.log(`Open ${url}`)
+    if (await fetch(url, { method: 'HEAD', headers: { connection: 'close' } }).catch(() => false))
+      return console.log(`Open ${url}`)
     await sleep(100)
   }
 }

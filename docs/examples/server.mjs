@@ -11,8 +11,11 @@ const { ENVIRONMENT, CLUSTER_KEY, SEEDS, NAME, ADVERTISE, HOST } = env
 const { BIND = '[::]:7946', PORT = '8080', DRAIN_DELAY_MS = '5000' } = env
 if (!ENVIRONMENT || !CLUSTER_KEY || !SEEDS) throw new Error('Set ENVIRONMENT, CLUSTER_KEY and SEEDS')
 
+// The role tells the instances of this service apart from agents, scripts and other services.
+const tags = { role: 'web' }
 const cluster = await Cluster.create({
   nodeName: NAME,
+  tags,
   // Addresses are reused, so a seed can lead to another environment.
   label: `web.${ENVIRONMENT}`,
   encryptionKeys: [CLUSTER_KEY],
@@ -26,14 +29,18 @@ const cluster = await Cluster.create({
 })
 
 // The member has shut down by itself. Exit, so that the platform starts a new process.
-for (const event of ['fatal', 'conflict-lost'])
-  cluster.on(event, (cause) => {
-    console.error(event, cause)
-    process.exit(1)
-  })
+cluster.on('fatal', exit)
+cluster.on('conflict-lost', exit)
 
-function application(request, response) {
-  const members = cluster.members({ status: 'alive' }).map(({ name }) => name)
+/** @param {unknown} cause */
+function exit(cause) {
+  console.error('the member has shut down', cause)
+  process.exit(1)
+}
+
+/** @type {import('node:http').RequestListener} */
+function application(_request, response) {
+  const members = cluster.members({ tags, status: 'alive' }).map(({ name }) => name)
   response.end(JSON.stringify({ name: cluster.localMember().name, members }))
 }
 

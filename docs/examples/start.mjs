@@ -14,63 +14,87 @@ import { dashboard } from 'folkmoot/dashboard'
 
 /** Among anna, bert and cleo, this key belongs to cleo. */
 const KEY = 'user:1'
+const tags = { role: 'demo' }
 const startedAt = performance.now()
 const flags = readFlags()
 
 function readFlags() {
+  /** @type {{ type: 'string' }} */
   const text = { type: 'string' }
   try {
     const { values } = parseArgs({ options: { for: text, join: text, bind: text, name: text } })
     if (values.for === undefined || Number(values.for) > 0) return values
     console.error(`--for ${values.for}: must be a number of seconds above 0`)
   } catch (error) {
-    console.error(error.message)
+    console.error(error instanceof Error ? error.message : error)
   }
   console.error('Usage: npm start -- [--for SECONDS] [--join ADDRESS [--bind IP[:PORT]] [--name NAME]]')
   process.exit(1)
 }
 
+/**
+ * @param {string} source
+ * @param {string} text
+ */
 function print(source, text) {
   const seconds = ((performance.now() - startedAt) / 1000).toFixed(1)
   console.log(`${seconds.padStart(6)} s  ${source.padEnd(8)}  ${text}`)
 }
 
-/** A member that prints what it learns about the others. */
+/**
+ * A member that prints what it learns about the others.
+ *
+ * @param {string} nodeName
+ * @param {import('folkmoot').ClusterOptions} options
+ */
 async function startMember(nodeName, options) {
-  const cluster = await Cluster.create({ nodeName, tags: { role: 'demo' }, ...options })
-  for (const type of ['member-join', 'member-leave', 'member-failed']) {
-    cluster.on(type, ({ members }) => {
-      for (const { name } of members) if (name !== nodeName) print(nodeName, `${type.padEnd(13)} ${name}`)
-    })
+  const cluster = await Cluster.create({ nodeName, tags, ...options })
+  /** @param {import('folkmoot').MemberEvent} event */
+  function printMembers({ type, members }) {
+    for (const { name } of members) if (name !== nodeName) print(nodeName, `${type.padEnd(13)} ${name}`)
   }
+  cluster.on('member-join', printMembers)
+  cluster.on('member-leave', printMembers)
+  cluster.on('member-failed', printMembers)
   cluster.on('user-event', (event) => print(nodeName, `user-event    ${event.name}: ${event.text()}`))
   cluster.subscribe('owner', (message) => `${nodeName} owns the key "${message.text()}"`)
   return cluster
 }
 
-/** Sends a request to the member that owns the key. */
+/**
+ * Sends a request to the member that owns the key.
+ *
+ * @param {Cluster} cluster
+ * @param {string} key
+ */
 async function askOwner(cluster, key) {
-  const reply = await cluster.request(cluster.owner(key), 'owner', key)
+  const reply = await cluster.request(cluster.owner(key, { tags }), 'owner', key)
   print(cluster.localMember().name, `request       ${reply.text()}`)
 }
 
-/** Sleeps until the time is over or the demo ends. */
 const ending = new AbortController()
+/**
+ * Sleeps until the time is over or the demo ends.
+ *
+ * @param {number} ms
+ */
 const pause = (ms) => sleep(ms, undefined, { signal: ending.signal }).catch(() => {})
 
 async function showThreeMembers() {
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGBREAK']) process.once(signal, () => ending.abort())
   if (flags.for !== undefined) setTimeout(() => ending.abort(), Number(flags.for) * 1000).unref()
 
+  /** @type {import('folkmoot').ClusterOptions} */
   const local = { profile: 'local', bind: '127.0.0.1:0' }
   const anna = await startMember('anna', local)
   const server = createServer(dashboard(anna, { open: true })).listen(0, '127.0.0.1')
   await once(server, 'listening')
-  print('', `see http://127.0.0.1:${server.address().port}`)
+  const address = server.address()
+  if (typeof address === 'object') print('', `see http://127.0.0.1:${address?.port}`)
   const seeds = [`127.0.0.1:${anna.localMember().port}`]
   const bert = await startMember('bert', { ...local, seeds })
   let cleo = await startMember('cleo', { ...local, seeds })
-  await Promise.race([anna.waitFor({ status: 'alive' }, 3), pause(2 ** 31 - 1)])
+  await Promise.race([anna.waitFor({ tags, status: 'alive' }, 3), pause(2 ** 31 - 1)])
 
   await pause(1000)
   if (!ending.signal.aborted) await bert.userEvent('greeting', 'hello')
@@ -80,7 +104,7 @@ async function showThreeMembers() {
     await pause(1000)
     print('', 'cleo ends without a leave, as in a crash')
     await cleo.shutdown()
-    await Promise.race([anna.waitFor({ status: 'failed' }, 1), pause(60_000)])
+    await Promise.race([anna.waitFor({ tags, status: 'failed' }, 1), pause(60_000)])
     if (!ending.signal.aborted) await askOwner(anna, KEY)
     await pause(1000)
     print('', 'cleo starts again')
@@ -99,16 +123,17 @@ async function showThreeMembers() {
   server.close()
 }
 
-async function joinCluster() {
+/** @param {string} seed */
+async function joinCluster(seed) {
   const cluster = await startMember(flags.name ?? 'newcomer', { bind: flags.bind ?? '127.0.0.1:0' })
   const { close } = handleSignals(cluster)
   if (flags.for !== undefined) setTimeout(close, Number(flags.for) * 1000).unref()
-  await cluster.join([flags.join])
-  print(cluster.localMember().name, `joined ${flags.join}`)
+  await cluster.join([seed])
+  print(cluster.localMember().name, `joined ${seed}`)
 }
 
 try {
-  await (flags.join === undefined ? showThreeMembers() : joinCluster())
+  await (flags.join === undefined ? showThreeMembers() : joinCluster(flags.join))
 } catch (error) {
   if (!isFolkmootError(error)) throw error
   console.error(`${error.code}: ${error.message}`)

@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import type { Cluster } from 'folkmoot'
+import { startBystanders } from '../examples/bystanders.ts'
 import { eventually } from '../support/eventually.ts'
 import { addressOf, programFolder } from '../support/local.ts'
 import { tolerantMember } from '../support/members.ts'
@@ -18,6 +19,7 @@ const unix = { skip: process.platform === 'win32' && 'the signals of Unix' }
 
 test('streams what a script publishes, and ends the streams at a drain', unix, async (t) => {
   const watcher = await tolerantMember(t, { nodeName: 'watcher' })
+  await startBystanders(t, addressOf(watcher))
   const changes: string[] = []
   for (const type of ['resync', 'owners-changed'] as const) watcher.on(type, () => changes.push(type))
   const server = new Program(t, join(folder, 'events.mjs'), 'web', addressOf(watcher))

@@ -11,6 +11,7 @@ import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { simulate } from 'folkmoot/simulator'
+import { startBystanders } from '../examples/bystanders.ts'
 import { eventually } from '../support/eventually.ts'
 import { programFolder } from '../support/local.ts'
 import { startMember } from '../support/members.ts'
@@ -26,6 +27,7 @@ describe('recipes', { skip: process.platform === 'win32' && 'the signals of Unix
   test('finds services by their tag, and drains them', async (t) => {
     const one = new Program(t, join(folder, 'service.mjs'), 'web-1')
     const seed = await one.address()
+    await startBystanders(t, seed)
     const two = new Program(t, join(folder, 'service.mjs'), 'web-2', seed)
     const client = new Program(t, join(folder, 'client.mjs'), seed)
     await client.ends()
@@ -71,6 +73,7 @@ describe('recipes', { skip: process.platform === 'win32' && 'the signals of Unix
 
     const one = new Program(t, join(folder, 'visits.mjs'), '1')
     await one.prints(first)
+    await startBystanders(t, `${ip}:7951`)
     const two = new Program(t, join(folder, 'visits.mjs'), '2')
     await two.prints(second)
     await Promise.all([listens(3001), listens(3002)])
@@ -95,22 +98,31 @@ describe('the rate limiter', () => {
   const WINDOW_MS = 120_000
   type IsAllowed = (key: string) => Promise<boolean>
 
-  /** Runs the recipe in three processes. `allowed()` tries twice the limit on each of the given ones. */
+  /** Runs the recipe in three of nine processes. `allowed()` tries twice the limit on each given one. */
   async function limited(t: TestContext) {
     const { limiter } = await import(pathToFileURL(join(folder, 'limiter.mjs')).href)
+    const tags = { role: 'web' }
     const limiters = new Map<string, IsAllowed>()
     const sim = await simulate({
-      program: (cluster, { name }) => limiters.set(name, limiter(cluster, LIMIT, WINDOW_MS)),
+      nodes: 9,
+      program(cluster, { name }) {
+        if (limiters.size === 3) return
+        limiters.set(name, limiter(cluster, LIMIT, WINDOW_MS, tags))
+        void cluster.setTags(tags)
+      },
     })
     t.after(() => sim.end())
-    const owner = sim.nodes.find(({ name, cluster }) => cluster.owner('ada')?.name === name) ?? assert.fail()
+    const instances = sim.nodes.filter(({ name }) => limiters.has(name))
+    await sim.until(() => instances.every(({ cluster }) => cluster.members({ tags }).length === 3))
+    const owner =
+      instances.find(({ name, cluster }) => cluster.owner('ada', { tags })?.name === name) ?? assert.fail()
     async function allowed(nodes: readonly { name: string }[]): Promise<number> {
       const calls = nodes.flatMap(({ name }) =>
         Array.from({ length: 2 * LIMIT }, () => limiters.get(name)?.('ada')),
       )
       return (await sim.settled(Promise.all(calls))).filter(Boolean).length
     }
-    return { sim, owner, others: sim.nodes.filter((node) => node !== owner), allowed }
+    return { sim, owner, others: instances.filter((node) => node !== owner), allowed }
   }
 
   test('allows exactly the limit in each window while membership is stable', async (t) => {
@@ -131,7 +143,10 @@ describe('the rate limiter', () => {
   test('allows the limit once in each process if the owner is cut off', async (t) => {
     const { sim, owner, others, allowed } = await limited(t)
     assert.equal(await allowed(sim.nodes), LIMIT)
-    sim.partition([owner], others)
+    sim.partition(
+      [owner],
+      sim.nodes.filter((node) => node !== owner),
+    )
     assert.equal(await allowed(sim.nodes), others.length * LIMIT)
     await sim.until(() => others.every(({ cluster }) => cluster.member(owner.name)?.status === 'failed'))
     assert.equal(await allowed(sim.nodes), 0)

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
+import { startBystanders } from '../examples/bystanders.ts'
 import { eventually } from '../support/eventually.ts'
 import { programFolder } from '../support/local.ts'
 import { freshIp } from '../support/networks/addresses.ts'
@@ -67,6 +68,7 @@ describe('recipes', { concurrency: 2 }, () => {
     await sql(env.DATABASE_URL, 'CREATE TABLE settings (key text PRIMARY KEY, value text)')
     const one = start(t, 'settings.mjs', ['one'], env)
     const seed = await eventually('its address', () => /127\.0\.0\.1:\d+/.exec(one.output)?.[0])
+    await startBystanders(t, seed)
     const two = start(t, 'settings.mjs', ['two', seed, 'color', 'green'], env)
     for (const program of [one, two]) await program.prints("{ color: 'green' }")
     for (const program of [one, two]) program.child.kill('SIGTERM')

@@ -13,9 +13,9 @@ import {
   VirtualNetwork,
   withoutNamespaces,
 } from '../support/networks/virtual-network.ts'
-import { Calls, kill } from '../support/processes/child-process.ts'
+import { Calls, freeze, kill } from '../support/processes/child-process.ts'
 import type { HttpClientFunctions } from '../support/programs/http-client.ts'
-import { http, type Instance, rollingRestart, skip, startInstances } from './instances.ts'
+import { http, type Instance, rollingRestart, skip, startCluster, startInstances } from './instances.ts'
 
 const KEYS = Array.from({ length: 9 }, (_, i) => `key-${i}`)
 
@@ -50,15 +50,17 @@ test('reads each key once, and stays current through a rolling restart and a kil
 
 test('drops an entry whose writer crashed before its event, and restarted at once', { skip }, async (t) => {
   const DATABASE = folderOf(t)
-  const instances = await startInstances(t, 'cache', { env: { DATABASE } })
+  const { instances, bystanders } = await startCluster(t, 'cache', { env: { DATABASE } })
   for (const value of ['first', 'second']) await update(instances, value)
   const [writer, ...others] = instances
-  // Paused instances cannot detect the failure, however slow the restart is.
+  // Paused members cannot detect the failure, however slow the restart is.
+  await Promise.all(bystanders.map(({ child }) => freeze(child)))
   const resume = await Promise.all(others.map((other) => other.pause()))
   for (const key of KEYS) writeFileSync(join(DATABASE, key), 'last')
   await writer.kill()
   await writer.start()
   for (const one of resume) one()
+  for (const { child } of bystanders) child.kill('SIGCONT')
   const values = () =>
     Promise.all(others.flatMap(({ url }) => KEYS.map((key) => http('GET', `${url}/${key}`))))
   await eventually('the last value', async () => (await values()).every((value) => value === 'last'))
@@ -78,7 +80,8 @@ test('drops an entry whose invalidation was lost in a partition', { skip: withou
   const network = new VirtualNetwork(t)
   const namespaces = [network.add(), network.add(), network.add()]
   const http = await httpIn(t, network.bridge)
-  const [cutOff, writer, other] = await startInstances(t, 'cache', { namespaces })
+  const { instances, bystanders } = await startCluster(t, 'cache', { namespaces })
+  const [cutOff, writer, other] = instances
   const key = await eventually('a key of the first instance', async () => {
     for (const key of KEYS) await http('GET', `${other.url}/${key}`)
     return KEYS.find((key) => readsOf(cutOff, key) > 0)
@@ -105,7 +108,7 @@ test('drops an entry whose invalidation was lost in a partition', { skip: withou
   })
   await http('PUT', `${writer.url}/${key}?value=last`)
   // No member is left that could repeat the invalidation.
-  await Promise.all([writer.kill(), other.kill()])
+  await Promise.all([writer, other, ...bystanders].map((one) => one.kill()))
   network.drop()
   await writer.start()
   for (const instance of [cutOff, writer])

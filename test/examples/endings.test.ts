@@ -1,14 +1,15 @@
 /** The programs that users copy exit when they must, whatever their clients do. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
+import { cpSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import type { ClusterOptions } from 'folkmoot'
-import { blocksOf, root, textOf } from '../docs/pages.ts'
+import { blocksOf, root } from '../docs/pages.ts'
 import { startLocal } from '../share/local-members.ts'
-import { addressOf } from '../support/local.ts'
+import { addressOf, programFolder } from '../support/local.ts'
 import { skip } from './instances.ts'
 import { CLUSTER_KEY, onLoopback, recipe, start } from './programs.ts'
 
@@ -16,6 +17,10 @@ const EXAMPLES = ['server.mjs', 'cache.mjs', 'rooms.mjs', 'job.mjs']
 const RECIPES = ['fastify.mjs', 'nest.mts', 'service.mjs']
 /** A late response to a ping moves no name, and the next push/pull shows the conflict again. */
 const STEADFAST = { deadNodeReclaimTime: 0, pushPullInterval: 1_000 }
+
+const examples = programFolder()
+cpSync(join(root, 'docs', 'examples'), examples, { recursive: true })
+const importOf = (file: string) => `import '${pathToFileURL(join(examples, file))}'`
 
 /** Starts the program as the member `web`, and a member that it joins. */
 async function joined(t: TestContext, file: string) {
@@ -26,7 +31,7 @@ async function joined(t: TestContext, file: string) {
   const [peer, { url, env }] = [await member('peer'), await onLoopback()]
   const SEEDS = addressOf(peer)
   const variables = { ...env, NAME: 'web', CLUSTER_PORT: '0', SEEDS, ENVIRONMENT: 'production', CLUSTER_KEY }
-  const code = EXAMPLES.includes(file) ? textOf(`docs/examples/${file}`) : recipe(file)
+  const code = EXAMPLES.includes(file) ? importOf(file) : recipe(file)
   const program = start(t, code, { args: ['web', SEEDS], env: variables })
   const printed = await program.prints(/web is ready|(http:\/\/|^)127\.0\.0\.1:\d+(?=\n)/)
   const [web] = await peer.waitFor({ name: 'web', ready: true }, 1)
@@ -59,10 +64,10 @@ describe('exits after its drain although clients are silent', { skip, concurrenc
 describe('closes a silent WebSocket before it leaves', { skip, concurrency: true }, () => {
   const snippet = blocksOf('docs/guide/socket-io.md').find(({ code }) => code.includes('handleSignals('))
   const programs = {
-    'chat.mjs': `import '${pathToFileURL(join(root, 'docs/examples/chat.mjs'))}'`,
+    'chat.mjs': importOf('chat.mjs'),
     'socket-io.md': `import { Cluster } from 'folkmoot'
       const { HOST, PORT, SEEDS } = process.env
-      const cluster = await Cluster.create({ nodeName: 'web', bind: HOST + ':0', seeds: [SEEDS] })
+      const cluster = await Cluster.create({ nodeName: 'web', bind: HOST + ':0', seeds: [SEEDS], tags: { role: 'web' } })
       ${snippet?.code.replace('new Server(3000,', "new Server((await import('node:http')).createServer().listen(PORT, HOST),")}
       console.log('web is ready')`,
   }

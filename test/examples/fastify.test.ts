@@ -1,16 +1,12 @@
 /** The service of the guide "Going to production". */
 import assert from 'node:assert/strict'
-import { spawn } from 'node:child_process'
-import { writeFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import { startLocal } from '../share/local-members.ts'
 import { eventually } from '../support/eventually.ts'
-import { addressOf, folderOf, programFolder } from '../support/local.ts'
-import { freshIp } from '../support/networks/addresses.ts'
+import { addressOf } from '../support/local.ts'
 import { IS_RELEASE } from '../support/scale.ts'
-import { http, Instance, rollingRestart, skip } from './instances.ts'
-import { CLUSTER_KEY, onLoopback, recipe, start } from './programs.ts'
+import { http, type Instance, rollingRestart, skip } from './instances.ts'
+import { CLUSTER_KEY, onLoopback, recipe, start, startProduction } from './programs.ts'
 
 const ROLLING_RESTARTS = IS_RELEASE ? 5 : 1
 const USERS = 20
@@ -25,17 +21,7 @@ async function put(url: string, version: number): Promise<void> {
 
 describe('the production example', { skip }, () => {
   test('fails no request and keeps no stale user during a rolling restart', async (t) => {
-    const file = join(programFolder(), 'fastify.mjs')
-    writeFileSync(file, code)
-    const cwd = folderOf(t)
-    const ips = [freshIp(), freshIp(), freshIp()]
-    const common = { ...SETTINGS, SEEDS: ips.join(), PORT: '3001', DRAIN_DELAY_MS: '0' }
-    const instances = ips.map((HOST, i) => {
-      const env = { ...common, NAME: `web-${i + 1}`, HOST, BIND: `${HOST}:7946` }
-      return new Instance(env.NAME, HOST, () => spawn(process.execPath, [file], { cwd, env }))
-    })
-    t.after(() => Promise.all(instances.map((instance) => instance.kill())))
-    for (const instance of instances) await instance.start()
+    const instances = await startProduction(t, 3)
 
     let version = 0
     async function writeAndRead([writer, reader]: Instance[]) {

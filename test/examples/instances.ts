@@ -1,15 +1,17 @@
-/** Three processes of a program in `docs/examples/`. */
+/** Several processes of a program in `docs/examples/`, in a cluster that also has other kinds of members. */
 import assert from 'node:assert/strict'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { cpSync, mkdtempSync, rmSync } from 'node:fs'
+import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { checkout } from '../support/checkout.ts'
 import { eventually } from '../support/eventually.ts'
 import { freshIp } from '../support/networks/addresses.ts'
 import { freeze, kill, killAtExit } from '../support/processes/child-process.ts'
 import { inNamespace, type NetworkNamespace, type Scope } from '../support/processes/namespaces.ts'
+import type { Running } from '../support/processes/serf-agent.ts'
 import { IS_CI } from '../support/scale.ts'
+import { type BystanderOptions, startBystanders } from './bystanders.ts'
 
 const HTTP_PORT = 3_001
 const CLUSTER_PORT = 7_951
@@ -62,27 +64,40 @@ export class Instance {
 }
 
 export interface InstanceOptions {
+  /** Default 3. */
+  count?: number
+  /** The program, if it is a recipe instead of a file. */
+  code?: string
+  access?: BystanderOptions['access']
   env?: Record<string, string>
   /** One for each instance. Default: loopback addresses. */
   namespaces?: readonly NetworkNamespace[]
 }
 
-/** Starts the instances one after the other. */
-export async function startInstances(
+/** Starts the instances one after the other. The bystanders join after the first, and before the others. */
+export async function startCluster(
   t: Scope,
   example: string,
-  { env, namespaces }: InstanceOptions = {},
-): Promise<Instance[]> {
+  { count = 3, code, access, env, namespaces }: InstanceOptions = {},
+): Promise<{ instances: Instance[]; bystanders: Running[] }> {
   // Below `dist/` the name `folkmoot` resolves to the compiled sources, elsewhere to the faster `lib/`.
   const cwd = mkdtempSync(join(checkout, 'dist', 'examples-'))
   const examples = join(checkout, 'docs', 'examples')
   if (!IS_CI) cpSync(examples, cwd, { recursive: true })
-  const program = join(IS_CI ? examples : cwd, `${example}.mjs`)
-  const ips = namespaces?.map(({ ip }) => ip) ?? [freshIp(), freshIp(), freshIp()]
-  const SEEDS = ips.map((ip) => `${ip}:${CLUSTER_PORT}`).join()
+  const program = join(IS_CI && code === undefined ? examples : cwd, `${example}.mjs`)
+  if (code !== undefined) writeFileSync(program, code)
+  const ips = namespaces?.map(({ ip }) => ip) ?? Array.from({ length: count }, () => freshIp())
+  const seeds = ips.map((ip) => `${ip}:${CLUSTER_PORT}`)
   const instances = ips.map((HOST, i) => {
     const NAME = `${example}-${i + 1}`
-    const variables = { NAME, HOST, SEEDS, PORT: `${HTTP_PORT}`, CLUSTER_PORT: `${CLUSTER_PORT}` }
+    const variables = {
+      NAME,
+      HOST,
+      BIND: seeds[i],
+      SEEDS: seeds.join(),
+      PORT: `${HTTP_PORT}`,
+      CLUSTER_PORT: `${CLUSTER_PORT}`,
+    }
     const [command, ...args] = [...inNamespace(namespaces?.[i].namespace), process.execPath, program]
     return new Instance(NAME, HOST, () =>
       spawn(command, args, { cwd, env: { ...process.env, ...variables, ...env } }),
@@ -92,8 +107,20 @@ export async function startInstances(
     await Promise.all(instances.map((instance) => instance.kill()))
     rmSync(cwd, { recursive: true, force: true })
   })
-  for (const instance of instances) await instance.start()
-  return instances
+  const [first, ...others] = instances
+  await first.start()
+  const bystanders = await startBystanders(t, seeds[0], { access, host: namespaces?.at(-1) })
+  for (const instance of others) await instance.start()
+  return { instances, bystanders }
+}
+
+/** The same for a test that leaves the bystanders alone. */
+export async function startInstances(
+  t: Scope,
+  example: string,
+  options?: InstanceOptions,
+): Promise<Instance[]> {
+  return (await startCluster(t, example, options)).instances
 }
 
 /** Calls `step` again and again until `work` is done, and at least once. */

@@ -12,9 +12,11 @@ import { programFolder } from '../support/local.ts'
 import { freePort, freshIp } from '../support/networks/addresses.ts'
 import { inNamespace } from '../support/networks/virtual-network.ts'
 import { isRunning, kill, killAtExit } from '../support/processes/child-process.ts'
+import { type Instance, startInstances } from './instances.ts'
 
 export const GUIDE = 'docs/guide/deployment.md'
 export const CLUSTER_KEY = Buffer.alloc(32, 1).toString('base64')
+export const PRODUCTION_ACCESS = { label: 'web.production', encryptionKeys: [CLUSTER_KEY] }
 
 const folder = programFolder()
 
@@ -49,6 +51,12 @@ export function start(t: TestContext, code: string, { args = [''], env = {}, nam
 export function startServer(t: TestContext, env: Record<string, string>, namespace = '') {
   const common = { ENVIRONMENT: 'production', CLUSTER_KEY }
   return start(t, textOf('docs/examples/server.mjs'), { env: { ...common, ...env }, namespace })
+}
+
+/** Instances of the service in "Going to production". */
+export function startProduction(t: TestContext, count: number): Promise<Instance[]> {
+  const env = { ENVIRONMENT: 'production', CLUSTER_KEY, DRAIN_DELAY_MS: '0' }
+  return startInstances(t, 'web', { count, code: recipe('fastify.mjs'), access: PRODUCTION_ACCESS, env })
 }
 
 export async function onLoopback() {

@@ -11,15 +11,17 @@ import { eventually } from '../support/eventually.ts'
 import { addressOf, folderOf } from '../support/local.ts'
 import { pair, withoutNamespaces } from '../support/networks/virtual-network.ts'
 import { withoutProgram } from '../support/tools.ts'
+import { startBystanders } from './bystanders.ts'
 import { http, skip } from './instances.ts'
-import { CLUSTER_KEY, GUIDE, onLoopback, recipe, start, startServer } from './programs.ts'
+import { CLUSTER_KEY, GUIDE, onLoopback, PRODUCTION_ACCESS, recipe, start, startServer } from './programs.ts'
 
 const startPeer = (t: TestContext, label = 'web.production') =>
-  startLocal(t, { nodeName: 'peer', label, encryptionKeys: [CLUSTER_KEY] })
+  startLocal(t, { nodeName: 'peer', tags: { role: 'web' }, label, encryptionKeys: [CLUSTER_KEY] })
 
 describe('deployment', { skip, concurrency: 2 }, () => {
   test('the server reports its drain, keeps serving, leaves and exits', async (t) => {
     const [peer, { url, env }] = [await startPeer(t), await onLoopback()]
+    await startBystanders(t, addressOf(peer), { access: PRODUCTION_ACCESS })
     const server = startServer(t, { ...env, NAME: 'web', SEEDS: addressOf(peer) })
     await server.prints(/web is ready: joined/)
     await peer.waitFor({ name: 'web', ready: true }, 1)
@@ -99,10 +101,11 @@ describe('deployment', { skip, concurrency: 2 }, () => {
 
   test('the recipe for NestJS becomes ready, and leaves and exits on SIGTERM', async (t) => {
     const peer = await startLocal(t, { nodeName: 'peer', ready: false })
+    await startBystanders(t, addressOf(peer))
     const app = start(t, recipe('nest.mts'), { args: ['web', addressOf(peer)] })
     const url = await app.prints(/http:\/\/127\.0\.0\.1:\d+(?=\n)/)
     await eventually('200', async () => (await fetch(`${url}/readyz`)).status === 200)
-    assert.equal(await http('GET', `${url}/owner/key`), 'web')
+    for (let i = 0; i < 10; i++) assert.equal(await http('GET', `${url}/owner/key-${i}`), 'web')
     app.child.kill('SIGTERM')
     await app.exits(0)
     await peer.waitFor({ name: 'web', status: 'left', tags: { draining: 'true' } }, 1)

@@ -7,6 +7,7 @@ import { test } from 'node:test'
 import { io } from 'socket.io-client'
 import ts from 'typescript'
 import { blocksOf, root } from '../docs/pages.ts'
+import { startBystanders } from '../examples/bystanders.ts'
 import { eventually } from '../support/eventually.ts'
 import { addressOf } from '../support/local.ts'
 import { kill, killAtExit } from '../support/processes/child-process.ts'
@@ -23,6 +24,8 @@ test('serves gateways on two paths, and leaves and exits on SIGTERM', {
     experimentalDecorators: true,
   })
   const peer = await new Deployment(t).server()
+  await peer.cluster.setTags({ role: 'web' })
+  await startBystanders(t, addressOf(peer.cluster))
   const ann = await peer.client('ann')
   // Below `dist/` the name `folkmoot` resolves to the compiled sources.
   const args = ['--input-type=module', '-', 'nest', addressOf(peer.cluster)]
