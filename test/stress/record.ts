@@ -117,6 +117,8 @@ export class RunRecord {
   answers = 0
   readonly restarts: Restart[] = []
   readonly checks: Check[] = []
+  /** False for a scenario that disturbs no member, and so has no recovery. */
+  hasFaults = true
   recoveries: Recovery[] = []
   readonly memory = new Map<string, MemorySeries>()
 

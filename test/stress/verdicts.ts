@@ -34,7 +34,7 @@ export function verdictsOf(record: RunRecord): Verdict[] {
     ...(record.eventsSent > 0 ? [nothingTwice(record)] : []),
     ...(record.restarts.length > 0 ? [noLostSnapshot(record)] : []),
     ...checked(record.checks),
-    oneView(record),
+    ...(record.hasFaults ? [oneView(record)] : []),
     ...(record.memory.size > 0 ? [flatMemory([...record.memory.values()])] : []),
   ]
 }

@@ -1,40 +1,47 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { longestWait, type Outcome, type Verdict, verdictOf } from './rule.ts'
+import { type AcceptedDifference, type Series, type Tolerance, verdictOf } from './rule.ts'
 
-const whole: Outcome = { sent: 100, answered: 100, failures: new Map(), slowestMs: 400, starvedMs: 0 }
-const partial: Outcome = { ...whole, answered: 99 }
+const EXACT = { factor: 1.5, margin: 0 }
+const BY_CHANCE = { factor: 1.5, margin: 1, minShare: 0.6 }
+const TRADE: AcceptedDifference = { rows: /^a$/, figures: ['x'], than: '0.6.0', measured: '', reason: '' }
 
-const CASES: Record<string, [Outcome, Outcome[], Verdict]> = {
-  'a build that answers all': [whole, [partial, partial], 'met'],
-  'one failure that one release does not have': [partial, [partial, whole], 'lost'],
-  'a build that sends nothing': [{ ...whole, sent: 0, answered: 0 }, [whole], 'lost'],
-  'a workload that no release answers': [partial, [partial, partial], 'too hard'],
-  'a wait for a core that is shorter than the spare time': [{ ...partial, starvedMs: 499 }, [whole], 'lost'],
-  'a wait for a core that uses up the spare time': [{ ...partial, starvedMs: 500 }, [whole], 'starved'],
-  'a release that was barely in time': [partial, [{ ...whole, slowestMs: 950 }], 'starved'],
-  'a long wait that a fast release had too': [
-    { ...partial, starvedMs: 900 },
-    [{ ...whole, slowestMs: 200, starvedMs: 900 }],
-    'lost',
-  ],
-  'twice the wait of a fast release': [
-    { ...partial, starvedMs: 900 },
-    [{ ...whole, slowestMs: 200, starvedMs: 450 }],
-    'starved',
-  ],
-  'a slow release beside a fast one': [partial, [{ ...whole, slowestMs: 950 }, whole], 'lost'],
+function judge(tolerance: Tolerance, [build, older, newer]: Series[], accepted: AcceptedDifference[] = []) {
+  const releases = new Map([['0.6.0', older] as const, ['0.7.0', newer] as const])
+  return verdictOf({ row: 'a', figure: 'x', tolerance, build, releases }, accepted)
 }
 
-for (const [name, [build, releases, verdict]] of Object.entries(CASES))
-  test(`${verdict}: ${name}`, () => assert.equal(verdictOf(build, releases, 1_000), verdict))
-
-test('the longest wait leaves out waits that are far apart', () => {
-  const samples = [0, 30, 30, 30, 30, 70, 90].map((waitedMs, i) => ({ at: 100 * i, waitedMs }))
-  assert.equal(longestWait(samples, 200), 60)
+test('the better release sets the bound', () => {
+  assert.equal(judge(EXACT, [[15], [10], [99]]), 'met')
+  assert.equal(judge(EXACT, [[16], [10], [99]]), 'worse')
+  assert.equal(judge(EXACT, [[16], [99], [10]]), 'worse')
 })
 
-test('the longest wait includes all of a gap between samples', () => {
-  const samples = [0, 900].map((waitedMs, i) => ({ at: 1_000 * i, waitedMs }))
-  assert.equal(longestWait(samples, 200), 900)
+test('a gain in one history does not make up for a loss in another', () => {
+  const release = [0, 500]
+  assert.equal(judge(EXACT, [[1, 0], release, release]), 'worse')
+})
+
+test('a figure that depends on chance must be worse in its mean and in most histories', () => {
+  const release = [2, 2, 2]
+  assert.equal(judge(BY_CHANCE, [[2, 2, 90], release, release]), 'met')
+  assert.equal(judge(BY_CHANCE, [[4, 4, 4], release, release]), 'met')
+  assert.equal(judge(BY_CHANCE, [[2, 6, 6], release, release]), 'worse')
+})
+
+test('too little of a good thing is worse', () => {
+  assert.equal(judge({ ...EXACT, isHigherBetter: true }, [[10], [16], [1]]), 'worse')
+  assert.equal(judge({ ...EXACT, isHigherBetter: true }, [[99], [16], [1]]), 'met')
+})
+
+test('an accepted difference covers only its row, its figure and its release', () => {
+  assert.equal(judge(EXACT, [[9], [1], [9]], [TRADE]), 'accepted')
+  assert.equal(judge(EXACT, [[9], [1], [9]], [{ ...TRADE, rows: /^b$/ }]), 'worse')
+  assert.equal(judge(EXACT, [[9], [1], [9]], [{ ...TRADE, figures: ['y'] }]), 'worse')
+  assert.equal(judge(EXACT, [[9], [1], [1]], [TRADE]), 'worse')
+})
+
+test('a figure without a measurement is not met', () => {
+  assert.equal(judge(EXACT, [[undefined], [1], [1]]), 'undecided')
+  assert.equal(judge(EXACT, [[1], [undefined], [undefined]]), 'undecided')
 })

@@ -1,57 +1,73 @@
-/** The rule: if a release answers a whole workload in time, the build under test does too. */
+/** The rule: in no figure is this build worse than the best release by more than the figure's tolerance. */
+import type { Release } from '../../support/released.ts'
 
-/** How one build has played a workload. */
-export interface Outcome {
-  readonly sent: number
-  /** The correct responses that arrived within the timeout. */
-  readonly answered: number
-  readonly failures: ReadonlyMap<string, number>
-  /** The latency of the slowest response. */
-  readonly slowestMs: number
-  /** The longest that its responder and its caller together waited for a core, within one timeout. */
-  readonly starvedMs: number
+/** A figure may be `factor` times as bad as that of a release, and `margin` more. */
+export interface Tolerance {
+  readonly factor: number
+  readonly margin: number
+  readonly isHigherBetter?: true
+  /**
+   * For a figure that depends on chance: means are compared, and at least this share of the histories
+   * must be worse. Without it, a single history decides.
+   */
+  readonly minShare?: number
 }
 
-/**
- * `met`: the build answered every request. `lost`: it did not, and a release did. `too hard`: no
- * release did either. `starved`: a release did, but the build's wait for a core can explain its failures.
- */
-export type Verdict = 'met' | 'lost' | 'too hard' | 'starved'
+/** The value of a figure in each history. It is undefined where the machine was too busy to measure it. */
+export type Series = readonly (number | undefined)[]
 
-/** Two runs of the same build differ by this share of the timeout, also on an idle machine. */
-const NOISE_SHARE = 0.1
-/** Two runs that wait equally long for a core differ in latency by less than this factor. */
-const LOAD_MARGIN = 4
-
-const isWhole = ({ sent, answered }: Outcome) => sent > 0 && answered === sent
-
-export function verdictOf(build: Outcome, releases: readonly Outcome[], timeoutMs: number): Verdict {
-  if (isWhole(build)) return 'met'
-  const latencies = releases.filter(isWhole).map((release) => latencyInPlaceOf(build, release))
-  if (latencies.length === 0) return 'too hard'
-  return Math.min(...latencies) < (1 - NOISE_SHARE) * timeoutMs ? 'lost' : 'starved'
+export interface AcceptedDifference {
+  readonly rows: RegExp
+  readonly figures: readonly string[]
+  /** The release that may be better. The build must still match the others. */
+  readonly than: Release
+  readonly measured: string
+  readonly reason: string
 }
 
-/**
- * The worst latency that the release could have had with the build's wait for a core. On a very
- * busy machine the sum is far too high, since the release's latency includes a wait of its own.
- */
-function latencyInPlaceOf(build: Outcome, { slowestMs, starvedMs }: Outcome): number {
-  const scaledMs = LOAD_MARGIN * slowestMs * Math.max(1, build.starvedMs / Math.max(1, starvedMs))
-  return Math.min(slowestMs + build.starvedMs, scaledMs)
+export interface Measurement {
+  readonly row: string
+  readonly figure: string
+  readonly tolerance: Tolerance
+  readonly build: Series
+  readonly releases: ReadonlyMap<Release, Series>
 }
 
-export interface CpuWait {
-  readonly at: number
-  /** The total until then. */
-  readonly waitedMs: number
+export type Verdict = 'met' | 'accepted' | 'worse' | 'undecided'
+
+export function verdictOf(measurement: Measurement, accepted: readonly AcceptedDifference[]): Verdict {
+  const { row, figure, tolerance, build, releases } = measurement
+  const compared = [...releases]
+    .map(([release, series]) => ({ release, pairs: pairsOf(build, series) }))
+    .filter(({ pairs }) => pairs.length > 0)
+  if (compared.length === 0) return 'undecided'
+  const better = compared.filter(({ pairs }) => isWorse(pairs, tolerance))
+  if (better.length === 0) return 'met'
+  const isAccepted = (release: Release): boolean =>
+    accepted.some(({ rows, figures, than }) => than === release && rows.test(row) && figures.includes(figure))
+  return better.every(({ release }) => isAccepted(release)) ? 'accepted' : 'worse'
 }
 
-/** The longest wait within any window. It errs on the high side where samples are sparse. */
-export function longestWait(samples: readonly CpuWait[], windowMs: number): number {
-  const waits = samples.slice(1).map(({ at }, before) => {
-    const end = samples.find((sample) => sample.at >= at + windowMs) ?? samples[samples.length - 1]
-    return end.waitedMs - samples[before].waitedMs
+export function meanOf(series: Series): number {
+  const values = series.filter((value) => value !== undefined)
+  return values.reduce((sum, value) => sum + value, 0) / values.length
+}
+
+type Pair = readonly [build: number, release: number]
+
+function pairsOf(build: Series, release: Series): Pair[] {
+  return build.flatMap((value, i): Pair[] => {
+    const control = release[i]
+    return value === undefined || control === undefined ? [] : [[value, control]]
   })
-  return Math.max(0, ...waits)
+}
+
+function isWorse(pairs: readonly Pair[], { factor, margin, isHigherBetter, minShare }: Tolerance): boolean {
+  // In each of these, a higher first value speaks against the build.
+  const ordered = isHigherBetter ? pairs.map(([build, release]): Pair => [release, build]) : pairs
+  const exceeds = ([high, low]: Pair): boolean => high > factor * low + margin
+  if (minShare === undefined) return ordered.some(exceeds)
+  const worse = ordered.filter(([high, low]) => high > low)
+  const means: Pair = [meanOf(ordered.map(([high]) => high)), meanOf(ordered.map(([, low]) => low))]
+  return exceeds(means) && worse.length >= minShare * pairs.length
 }

@@ -1,6 +1,7 @@
-/** A TCP relay in front of a server of the test, which loses data without closing connections. */
+/** A TCP relay in front of a server of the test, which delays data, or loses it without closing connections. */
 import { once } from 'node:events'
 import { connect, createServer, type Socket } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Scope } from './programs.ts'
 
 export interface Relay {
@@ -10,6 +11,10 @@ export interface Relay {
   isCut: boolean
   /** A request for which this returns true is delivered, and then its connection becomes silent. */
   losesResponse(request: string): boolean
+  /** The milliseconds for which a request is held back. */
+  delayOf(request: string): number
+  /** All that the server has sent. */
+  responseBytes: number
 }
 
 /** `delayMs` is added to each round trip. */
@@ -20,6 +25,7 @@ export async function relayTo(t: Scope, serverUrl: string, delayMs = 0): Promise
   const server = createServer({ noDelay: true }, (near) => {
     const far = connect(target)
     let isSilent = false
+    let forwarded: Promise<unknown> = Promise.resolve()
     for (const [from, to] of [
       [near, far],
       [far, near],
@@ -30,9 +36,15 @@ export async function relayTo(t: Scope, serverUrl: string, delayMs = 0): Promise
       from.on('data', (data) => {
         isSilent ||= relay.isCut
         if (isSilent) return
-        if (from === near && delayMs > 0) setTimeout(() => to.write(data), delayMs)
-        else to.write(data)
-        isSilent = from === near && relay.losesResponse(data.toString('latin1'))
+        if (from === far) {
+          relay.responseBytes += data.length
+          return void to.write(data)
+        }
+        const request = data.toString('latin1')
+        const delay = relay.delayOf(request)
+        // The parts of a request keep their order.
+        forwarded = Promise.all([forwarded, delay > 0 && sleep(delay)]).then(() => to.write(data))
+        isSilent = relay.losesResponse(request)
       })
     }
   })
@@ -43,6 +55,12 @@ export async function relayTo(t: Scope, serverUrl: string, delayMs = 0): Promise
   })
   const address = server.address()
   url.host = `127.0.0.1:${typeof address === 'object' ? address?.port : 0}`
-  const relay: Relay = { url: url.href, isCut: false, losesResponse: () => false }
+  const relay: Relay = {
+    url: url.href,
+    isCut: false,
+    losesResponse: () => false,
+    delayOf: () => delayMs,
+    responseBytes: 0,
+  }
   return relay
 }

@@ -1,0 +1,54 @@
+/** The builds that are compared, and the processes in which they run. */
+import { type ChildProcess, fork } from 'node:child_process'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { Calls, type Functions, kill, killAtExit } from '../../support/processes/child-process.ts'
+import type { Release } from '../../support/released.ts'
+import type { Scope } from '../../support/servers/programs.ts'
+
+/** The releases with which every row is compared. */
+export const CONTROLS: readonly Release[] = ['0.6.0', '0.7.0']
+
+export interface Build {
+  /** Undefined for the build under test. */
+  readonly release?: Release
+  /** A checkout with a built `lib/`. Undefined for the build that the name `folkmoot` leads to. */
+  readonly folder: string | undefined
+}
+
+/** What to import for an entry point, such as `index` or `simulator`. */
+export function specifierOf({ folder }: Build, entry: string): string {
+  if (folder !== undefined) return pathToFileURL(join(folder, 'lib', `${entry}.js`)).href
+  return entry === 'index' ? 'folkmoot' : `folkmoot/${entry}`
+}
+
+export interface Program<Offered extends Functions> {
+  readonly child: ChildProcess
+  readonly calls: Calls<Offered>
+}
+
+/** Starts a process that lives until the scope ends. */
+export async function startProgram<Offered extends Functions>(
+  scope: Scope,
+  module: URL,
+  { release }: Build,
+): Promise<Program<Offered>> {
+  const child = fork(module, { execArgv: ['--no-warnings'], serialization: 'advanced' })
+  killAtExit(child)
+  scope.after(() => kill(child))
+  const calls = new Calls<Offered>(child, release ?? 'this build')
+  await calls.ready
+  return { child, calls }
+}
+
+/** Runs `work`, and then stops all that it has started, in reverse order. */
+export async function inScope<Result>(work: (scope: Scope) => Promise<Result>): Promise<Result> {
+  const ends: (() => unknown)[] = []
+  try {
+    return await work({ after: (end) => ends.push(end) })
+  } finally {
+    for (const end of ends.reverse()) await end()
+  }
+}
+
+export const SILENT_LOGGER = { debug() {}, info() {}, warn() {}, error() {} }

@@ -1,0 +1,76 @@
+/** `npm run compare`: the same work on this build and on earlier releases. */
+import { randomInt } from 'node:crypto'
+import { existsSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { checkout } from '../../support/checkout.ts'
+import { Usage, wholeNumber } from '../../support/usage.ts'
+import { inScope } from './builds.ts'
+import { compare, type Judged, type Row, tableOf } from './compare.ts'
+import { overloadRows } from './overload/rows.ts'
+import type { Verdict } from './rule.ts'
+import { simulatedRows } from './simulated/rows.ts'
+import { storeRows } from './stores/rows.ts'
+
+const usage = new Usage(`Usage: npm run compare -- [FLAGS]
+
+Plays the same work on this build and on earlier releases, and prints one table.
+The subjects "messages" and "membership" run in virtual time. The subjects "stores" and "overload"
+need an idle Linux machine with the servers that .ci/run installs.
+
+  --list            prints the names of the rows
+  --only PATTERN    plays the rows that match this regular expression, such as ^messages
+  --seed N          the same seed gives the same work (default: a random one)
+  --histories N     how often each row is played, each time with other sizes and durations
+  --package FOLDER  the checkout whose lib/ is judged (default: this one)
+  --strict          ignores the list of accepted differences
+  --verbose         prints the work and the figures of each history
+
+The exit status is 1 if this build is worse, or if the machine was too busy to decide a row.`)
+
+const flags = usage.flags({
+  list: { type: 'boolean', default: false },
+  only: { type: 'string', default: '' },
+  seed: { type: 'string', default: String(randomInt(2 ** 31)) },
+  histories: { type: 'string' },
+  package: { type: 'string', default: checkout },
+  strict: { type: 'boolean', default: false },
+  verbose: { type: 'boolean', default: false },
+})
+const pattern = usage.check(() => new RegExp(flags.only, 'i'))
+const options = usage.check(() => ({
+  seed: wholeNumber('seed', flags.seed, 0),
+  histories: flags.histories === undefined ? undefined : wholeNumber('histories', flags.histories),
+  folder: resolve(flags.package),
+  isStrict: flags.strict,
+  log: flags.verbose ? console.error : undefined,
+}))
+
+async function compareAll(rows: readonly Row[]): Promise<void> {
+  if (!existsSync(join(options.folder, 'lib'))) usage.fail(`${options.folder} is not a built checkout`)
+  const lines: Judged[] = []
+  const count = (wanted: Verdict): string =>
+    `${lines.filter(({ verdict }) => verdict === wanted).length} ${wanted}`
+  // Ctrl-C and errors also print the rows so far.
+  process.once('exit', () => {
+    const verdicts: Verdict[] = ['met', 'accepted', 'undecided', 'worse']
+    console.log(`${tableOf(lines)}\nSeed ${options.seed}: ${verdicts.map(count).join(', ')}`)
+  })
+  for (const [i, row] of rows.entries()) {
+    const judged = await compare(row, options)
+    const worse = judged.filter(({ verdict }) => verdict === 'worse').map(({ figure }) => figure)
+    if (worse.length > 0 || judged.every(({ verdict }) => verdict === 'undecided')) process.exitCode = 1
+    console.error(
+      `${i + 1} of ${rows.length}: ${row.name}${worse.length > 0 ? `, WORSE: ${worse.join(', ')}` : ''}`,
+    )
+    lines.push(...judged)
+  }
+}
+
+await inScope(async (scope) => {
+  const rows = [...simulatedRows(scope), ...storeRows(), ...overloadRows(scope)].filter(({ name }) =>
+    pattern.test(name),
+  )
+  if (rows.length === 0) usage.fail(`no row matches ${flags.only}`)
+  if (flags.list) for (const { name } of rows) console.log(name)
+  else await compareAll(rows)
+})

@@ -1,0 +1,212 @@
+/** Ordinary programs that publish messages. Each awaits every `publish()`, as the guide asks. */
+import type { Cluster } from 'folkmoot'
+import type { Draws } from '../draws.ts'
+
+const MIB = 2 ** 20
+/** These two keep a history at about a second of CPU time. */
+const MAX_MESSAGES = 2_000
+const MAX_WORK_MS = 400_000
+/** All subscriptions are known after this time. */
+export const SETTLE_MS = 2_000
+
+export interface Sizes {
+  /** How many messages the consumer gets, and the bytes of each. */
+  readonly count: number
+  readonly bytes: number
+  /** The time that the consumer takes for a message. */
+  readonly handlerMs: number
+  readonly concurrency: number
+  /** The producer's time between two messages. */
+  readonly gapMs: number
+}
+
+export function drawSizes(draws: Draws): Sizes {
+  const bytes = draws.magnitude(draws.pick([100, MIB], [16_000, MIB]))
+  const handlerMs = draws.magnitude(draws.pick([1, 120_000], [10, 2_000]))
+  const concurrency = draws.pick(1, 1, 4, 32)
+  const gapMs = Math.round((draws.pick(0, 0, 0.1, 0.5, 1.2) * handlerMs) / concurrency)
+  const limits = [
+    MAX_MESSAGES,
+    draws.magnitude([4 * MIB, 150 * MIB]) / bytes,
+    (MAX_WORK_MS * concurrency) / handlerMs,
+  ]
+  return { count: Math.max(6, Math.round(Math.min(...limits))), bytes, handlerMs, concurrency, gapMs }
+}
+
+export function sleep(ms: number): Promise<void> {
+  return new Promise((resolve) => setTimeout(resolve, ms))
+}
+
+/** The calls that the programs share. It numbers their messages, and records which were handled. */
+export class Work {
+  readonly sizes: Sizes
+  /** The number of handlers that each message has yet to pass. */
+  readonly pending = new Map<number, number>()
+  sent = 0
+  handled = 0
+  lastHandledAt = 0
+  producers = 0
+  isStopped = false
+  /** Until this time, the consumer's database does not respond. */
+  pausedUntil = 0
+
+  constructor(sizes: Sizes) {
+    this.sizes = sizes
+  }
+
+  async publish(
+    cluster: Cluster,
+    topic: string,
+    { bytes = this.sizes.bytes, receivers = 1, depth = 0 } = {},
+  ): Promise<void> {
+    const payload = Buffer.alloc(bytes)
+    payload.writeUInt32BE(this.sent)
+    payload[4] = depth
+    this.pending.set(this.sent++, receivers)
+    await cluster.publish(topic, payload)
+  }
+
+  subscribe(cluster: Cluster, topic: string, concurrency: number, handler: (depth: number) => unknown): void {
+    const handle = async ({ payload }: { payload: Uint8Array }): Promise<void> => {
+      const id = new DataView(payload.buffer, payload.byteOffset).getUint32(0)
+      await handler(payload[4])
+      // A duplicate makes the number negative, so the message stays pending.
+      const left = (this.pending.get(id) ?? 0) - 1
+      if (left === 0) this.pending.delete(id)
+      else this.pending.set(id, left)
+      this.handled++
+      this.lastHandledAt = Date.now()
+    }
+    cluster.subscribe(topic, handle, { concurrency })
+  }
+
+  async store(): Promise<void> {
+    await sleep(this.sizes.handlerMs)
+    if (Date.now() < this.pausedUntil) await sleep(this.pausedUntil - Date.now())
+  }
+
+  consume(cluster: Cluster, topic: string): void {
+    this.subscribe(cluster, topic, this.sizes.concurrency, () => this.store())
+  }
+
+  async repeat(count: number, step: () => Promise<unknown>, gapMs = this.sizes.gapMs): Promise<void> {
+    for (let i = 0; i < count && !this.isStopped; i++) {
+      await step()
+      if (gapMs > 0) await sleep(gapMs)
+    }
+  }
+
+  /** Starts a loop in the background. */
+  produce(count: number, step: () => Promise<unknown>, gapMs = this.sizes.gapMs): void {
+    this.producers++
+    void sleep(SETTLE_MS)
+      .then(() => this.repeat(count, step, gapMs))
+      .finally(() => this.producers--)
+  }
+}
+
+export interface MessageProgram {
+  /** The sizes of the first history, which are the same with every seed. */
+  readonly typical: Sizes
+  /** The code of each member. The last one pauses and restarts, and the one before it drains. */
+  readonly members: readonly ((cluster: Cluster, work: Work) => void)[]
+}
+
+const ROWS: Sizes = { count: 850, bytes: 40_000, handlerMs: 100, concurrency: 1, gapMs: 0 }
+/** A job then takes 40 s. */
+const PARTS: Sizes = { ...ROWS, count: 1_200, bytes: 128 * 1_024 }
+const JOBS = 3
+const SMALL = { bytes: 100 }
+
+/** Splits each job into parts for the other member, two levels deep. */
+const splitter =
+  (from: string, to: string) =>
+  (cluster: Cluster, work: Work): void =>
+    work.subscribe(cluster, from, work.sizes.concurrency, async (depth) => {
+      await work.store()
+      const parts = depth < 2 ? Math.floor(Math.sqrt(work.sizes.count / 2)) : 0
+      await work.repeat(parts, () => work.publish(cluster, to, { depth: depth + 1 }), 0)
+    })
+
+export const PROGRAMS: Readonly<Record<string, MessageProgram>> = {
+  pipeline: {
+    typical: ROWS,
+    members: [
+      (cluster, work) => work.produce(work.sizes.count, () => work.publish(cluster, 'raw')),
+      (cluster, work) =>
+        work.subscribe(cluster, 'raw', work.sizes.concurrency, () => work.publish(cluster, 'rows')),
+      (cluster, work) => work.consume(cluster, 'rows'),
+    ],
+  },
+  'long-jobs': {
+    typical: PARTS,
+    members: [
+      (cluster, work) => work.produce(JOBS, () => work.publish(cluster, 'export', SMALL)),
+      (cluster, work) =>
+        work.subscribe(cluster, 'export', 1, () =>
+          work.repeat(work.sizes.count / JOBS, () => work.publish(cluster, 'parts')),
+        ),
+      (cluster, work) => work.consume(cluster, 'parts'),
+    ],
+  },
+  /** The handler of a request publishes its result in parts to the caller, and then responds. */
+  'streamed-response': {
+    typical: PARTS,
+    members: [
+      (cluster, work) => {
+        const stream = (): Promise<void> =>
+          work.repeat(work.sizes.count / JOBS, () => work.publish(cluster, 'parts'))
+        cluster.subscribe('download', stream, { concurrency: 1 })
+      },
+      (cluster, work) => {
+        work.consume(cluster, 'parts')
+        // A request that fails shows as parts that are never handled.
+        const download = async (): Promise<unknown> => {
+          const [server] = await cluster.subscribers('download')
+          return await cluster.request(server.name, 'download', '', { timeout: 3_600_000 })
+        }
+        work.produce(1, () => Promise.allSettled(Array.from({ length: JOBS }, download)))
+      },
+    ],
+  },
+  'fan-out': {
+    typical: ROWS,
+    members: [
+      (cluster, work) => work.subscribe(cluster, 'news', 1, () => undefined),
+      (cluster, work) =>
+        work.subscribe(cluster, 'news', work.sizes.concurrency, () => sleep(work.sizes.handlerMs / 3)),
+      (cluster, work) =>
+        work.produce(work.sizes.count, () => work.publish(cluster, 'news', { receivers: 3 })),
+      (cluster, work) => work.consume(cluster, 'news'),
+    ],
+  },
+  cycle: {
+    typical: { count: 400, bytes: 64 * 1_024, handlerMs: 1, concurrency: 4, gapMs: 0 },
+    members: [
+      (cluster, work) =>
+        work.produce(1, () => Promise.all(['left', 'right'].map((topic) => work.publish(cluster, topic)))),
+      splitter('left', 'right'),
+      splitter('right', 'left'),
+    ],
+  },
+  /** A member publishes on a fast topic, while it also receives and sends reports that take long. */
+  'slow-beside-fast': {
+    typical: ROWS,
+    members: [
+      (cluster, work) => work.produce(JOBS, () => work.publish(cluster, 'report', SMALL)),
+      (cluster, work) => {
+        const { count, handlerMs, concurrency } = work.sizes
+        const reportMs = (count * handlerMs) / concurrency / 2
+        work.subscribe(cluster, 'report', 1, async () => {
+          await work.repeat(20, () => sleep(reportMs / 20), 0)
+          await work.publish(cluster, 'archive')
+        })
+        work.produce(count, () => work.publish(cluster, 'rows'))
+      },
+      (cluster, work) => {
+        work.subscribe(cluster, 'archive', 1, () => sleep(40_000))
+        work.consume(cluster, 'rows')
+      },
+    ],
+  },
+}

@@ -1,0 +1,119 @@
+/** The subject `messages`: a program runs to its end, through a disturbance. */
+import type { Simulation, simulate } from 'folkmoot/simulator'
+import { SILENT_LOGGER } from '../builds.ts'
+import type { HistoryKey } from '../compare.ts'
+import { Draws } from '../draws.ts'
+import { drawSizes, PROGRAMS, SETTLE_MS, Work } from './message-programs.ts'
+import type { Played } from './player.ts'
+
+const SAMPLE_INTERVAL_MS = 250
+/** What is pending after this time without progress, beyond the handlers' own time, counts as lost. */
+const MAX_STANDSTILL_MS = 120_000
+
+interface History {
+  readonly sim: Simulation
+  readonly work: Work
+  /** The time that the consumer needs for all messages. */
+  readonly workMs: number
+  readonly pauseMs: number
+  /** Messages with a lower number may have been on their way to a process that was killed. */
+  firstSafeId: number
+  drain?: { isDone: boolean; durationMs: number }
+}
+
+async function pause({ sim, work, workMs, pauseMs }: History): Promise<void> {
+  await sim.advance(workMs / 16)
+  work.pausedUntil = Date.now() + pauseMs
+  await sim.advance(pauseMs)
+}
+
+async function restart(history: History): Promise<void> {
+  const { sim, work, workMs } = history
+  const consumer = sim.nodes[sim.nodes.length - 1]
+  await sim.advance(workMs / 4)
+  consumer.kill()
+  await consumer.restart()
+  await sim.advance(SETTLE_MS)
+  history.firstSafeId = work.sent
+}
+
+async function drain(history: History): Promise<void> {
+  const { sim, work, workMs } = history
+  const node = sim.nodes[sim.nodes.length - 2]
+  await sim.advance(workMs / 3)
+  work.isStopped = true
+  const startedAt = sim.now
+  const { how } = await sim.settled(node.cluster.drain())
+  history.drain = { isDone: how === 'done', durationMs: sim.now - startedAt }
+  await sim.settled(node.cluster.shutdown())
+  node.kill()
+}
+
+export const DISTURBANCES: Readonly<Record<string, readonly ((history: History) => Promise<void>)[]>> = {
+  calm: [],
+  pause: [pause],
+  restart: [restart],
+  drain: [drain],
+  'pause-drain': [pause, drain],
+}
+
+export async function playMessages(
+  simulator: typeof simulate,
+  { row, seed, index }: HistoryKey,
+): Promise<Played> {
+  const [, program, disturbance] = row.split('/')
+  const { typical, members } = PROGRAMS[program]
+  const draws = new Draws(row, seed, index)
+  const sizes = index === 0 ? typical : drawSizes(draws)
+  const pauseMs = index === 0 ? 3_000 : draws.magnitude([500, 60_000])
+  const work = new Work(sizes)
+  const sim: Simulation = await simulator({
+    seed: draws.below(2 ** 31),
+    nodes: 0,
+    isLight: true,
+    options: { logger: SILENT_LOGGER },
+    program(cluster, node) {
+      // The message of a handler that fails stays pending.
+      cluster.on('handler-failed', () => undefined)
+      members[sim.nodes.indexOf(node)](cluster, work)
+    },
+  })
+  try {
+    await sim.start(members.length)
+    let peakBytes = 0
+    setInterval(() => {
+      const links = sim.nodes.flatMap((node) => (node.isUp ? node.cluster.links() : []))
+      peakBytes = Math.max(peakBytes, ...links.map(({ queuedBytes }) => queuedBytes))
+    }, SAMPLE_INTERVAL_MS)
+    await sim.advance(SETTLE_MS)
+    const startedAt = Date.now()
+    const workMs = (sizes.count * sizes.handlerMs) / sizes.concurrency
+    const history: History = { sim, work, workMs, pauseMs, firstSafeId: 0 }
+    for (const step of DISTURBANCES[disturbance]) await step(history)
+    await finish(history)
+    const lostInKill = [...work.pending.keys()].filter((id) => id < history.firstSafeId).length
+    const figures = {
+      'lost messages': work.pending.size - lostInKill,
+      'lost in the kill': lostInKill,
+      'handled messages': work.handled,
+      // A build that loses messages has less to do, so its time is no measure.
+      'seconds to finish': work.pending.size === 0 ? (work.lastHandledAt - startedAt) / 1_000 : undefined,
+      'unfinished drains': history.drain?.isDone === false ? 1 : 0,
+      'seconds to drain': (history.drain?.durationMs ?? 0) / 1_000,
+      'peak queue in MiB': peakBytes / 2 ** 20,
+    }
+    const drawn = Object.entries({ ...sizes, pauseMs }).map((entry) => entry.join(' '))
+    return { work: drawn.join(', '), figures }
+  } finally {
+    await sim.end()
+  }
+}
+
+async function finish({ sim, work, workMs }: History): Promise<void> {
+  const patienceMs = MAX_STANDSTILL_MS + Math.max(2 * work.sizes.handlerMs, workMs / 2)
+  let progress = { count: -1, at: sim.now }
+  while ((work.pending.size > 0 || work.producers > 0) && sim.now < progress.at + patienceMs) {
+    if (work.sent + work.handled > progress.count) progress = { count: work.sent + work.handled, at: sim.now }
+    await sim.advance(1_000)
+  }
+}
