@@ -19,7 +19,7 @@ import { withMethods } from '../../src/mail/payload.ts'
 import { localPair } from '../messaging/members.ts'
 import { eventually } from '../support/eventually.ts'
 import { addressOf } from '../support/local.ts'
-import { startMember } from '../support/members.ts'
+import { startMember, tolerantMember } from '../support/members.ts'
 import { freePort } from '../support/networks/addresses.ts'
 import { openLoop } from '../support/overload/loops.ts'
 import { IS_RELEASE } from '../support/scale.ts'
@@ -72,6 +72,38 @@ function positions(count: number) {
   return Object.fromEntries(entries)
 }
 
+/** The characters of each name in the table that are on the screen. */
+const VISIBLE_NAMES = `[...document.querySelectorAll('.body .member')].map((cell) => {
+  const box = cell.getBoundingClientRect()
+  // The browser's own ellipsis covers the end of a cell that overflows.
+  const end = cell.scrollWidth > cell.clientWidth ? box.right - 14 : box.right + 1
+  const walker = document.createTreeWalker(cell, NodeFilter.SHOW_TEXT)
+  let text = ''
+  for (let node = walker.nextNode(); node !== null; node = walker.nextNode()) {
+    if (node.parentElement.closest('.unseen') !== null) continue
+    for (let i = 0; i < node.length; i++) {
+      const range = new Range()
+      range.setStart(node, i)
+      range.setEnd(node, i + 1)
+      if (range.getBoundingClientRect().right <= end) text += node.data[i]
+    }
+  }
+  return text
+})`
+
+/** Names as platforms assign them. The part that identifies a member is in brackets. */
+const PLATFORM_NAMES = [
+  'docs-api-7c9f8d6b54-[x2k9p]',
+  'docs-api-7c9f8d6b54-[ab3de]',
+  'docs-api-5b6d47f9c8-[m4n7r]',
+  'ip-10-120-112-[134].eu-central-1.compute.internal',
+  'ip-10-120-112-[135].eu-central-1.compute.internal',
+  'gke-production-europe-default-pool-1a2b3c4d-[q7zt].c.example-project.internal',
+  'gke-production-europe-default-pool-1a2b3c4d-[q7zv].c.example-project.internal',
+  '[blue]-collaborative-documents-gateway-production-0',
+  '[pink]-collaborative-documents-gateway-production-0',
+]
+
 describe('the page', { skip: withoutBrowser }, () => {
   test('shows members that join, leave and fail', async (t) => {
     const start = (nodeName: string, seeds: string[] = []) => startMember(t, { nodeName, seeds })
@@ -97,6 +129,45 @@ describe('the page', { skip: withoutBrowser }, () => {
     await seen(page, 'three', 'left')
     await rowOf(page, 'two').click()
     await page.getByText('declared failed').waitFor()
+  })
+
+  test('shows the part in which long names differ, in windows of any width', async (t) => {
+    const names = PLATFORM_NAMES.map((name) => name.replace(/[[\]]/g, ''))
+    const parts = PLATFORM_NAMES.map((name) => name.split(/[[\]]/)[1])
+    const tags = { app: 'documents', role: 'docs', version: '1.42.0', zone: 'eu-central-1a' }
+    const sim = new SimulatedCluster(names[0], Object.fromEntries(names.map((name) => [name, { tags }])))
+    const page = await open(t, (await serve(t, sim.cluster)).url)
+    await seen(page, names[0], 'alive')
+    for (const width of [1_360, 1_160, 960, 830, 360]) {
+      await page.setViewportSize({ width, height: 860 })
+      let shown: string[] = []
+      await eventually(
+        () => `distinct names at ${width} pixels, in ${shown.join(' ')}`,
+        async () => {
+          shown = await page.evaluate<string[]>(VISIBLE_NAMES)
+          return parts.every((part) => shown.some((name) => name.includes(part)))
+        },
+      )
+    }
+    // Screen readers get the whole name.
+    await page.getByRole('gridcell', { name: names[5], exact: true }).waitFor()
+  })
+
+  test('shows a member as starting and as draining, while the API lists it as alive', async (t) => {
+    const one = await tolerantMember(t, { nodeName: 'one' })
+    const { url } = await serve(t, one)
+    const page = await open(t, url)
+    const hasStatus = (name: string) =>
+      rowOf(page, 'two').getByRole('gridcell', { name, exact: true }).waitFor()
+    const two = await tolerantMember(t, { nodeName: 'two', seeds: [addressOf(one)], ready: false })
+    await hasStatus('starting')
+    const listed = await (await fetch(`${url}v1/members`)).text()
+    assert.deepEqual(listed.match(/(?<="status":")\w+/g), ['alive', 'alive'])
+    await two.setReady()
+    await hasStatus('alive')
+    const draining = hasStatus('draining')
+    await Promise.all([draining, two.drain({ until: draining, deadline: 120_000 })])
+    await hasStatus('left')
   })
 
   test('resumes after a lost connection without missing an event', async (t) => {
@@ -305,8 +376,17 @@ describe('the page', { skip: withoutBrowser }, () => {
   if (IS_RELEASE || process.env.SCREENSHOTS !== undefined)
     test('looks as in the documentation', async (t) => {
       mkdirSync(screenshots, { recursive: true })
+      // A rolling restart of the service `api`, during which a worker crashes.
+      const old = ['x2k9p', 'b3dfz', 'c8wqz', 'm4n7r', 'r6tlg', 'z9hvs'].map((id) => `api-7c9f8d6b54-${id}`)
+      const fresh = ['t7vbn', 'h5jkd'].map((id) => `api-5b6d47f9c8-${id}`)
+      const [oldTags, newTags] = ['2.8.0', '2.8.1'].map((version) => ({ role: 'api', version }))
+      const others = ['gateway-0', 'gateway-1', 'worker-0', 'worker-1', 'worker-2', 'worker-3']
+      const pods = [...others, ...old].map((name, i) => {
+        const tags = old.includes(name) ? oldTags : { role: name.split('-')[0] }
+        return [name, { rtt: ((i * 5) % 12) / 4, direction: i * 67, tags }] as const
+      })
       const [wide, narrow] = [
-        { width: 1_280, height: 760 },
+        { width: 1_400, height: 720 },
         { width: 390, height: 760 },
       ]
       for (const [file, viewport, colorScheme] of [
@@ -314,20 +394,21 @@ describe('the page', { skip: withoutBrowser }, () => {
         ['dashboard-dark.webp', wide, 'dark'],
         ['dashboard-phone.webp', narrow, 'light'],
       ] as const) {
-        const sim = new SimulatedCluster('web-1', positions(46))
+        const sim = new SimulatedCluster('gateway-0', Object.fromEntries(pods))
         const page = await open(t, (await serve(t, sim.cluster)).url, {
           viewport,
           colorScheme,
           deviceScaleFactor: 1.5,
         })
-        await seen(page, 'db-2', 'alive')
-        sim.join('web-47', { rtt: 14, direction: 170, tags: { role: 'web', dc: 'lon', version: '2.8.1' } })
+        await seen(page, old[0], 'alive')
         sim.emit(userEvent('deploy', '2.8.1'))
-        sim.leave('worker-8')
-        sim.fail('db-17', 'web-5')
-        sim.suspect('web-30', 'db-2')
-        await seen(page, 'web-30', 'suspect')
-        await seen(page, 'db-17', 'failed')
+        sim.join(fresh[0], { rtt: 0.9, direction: 100, tags: { ...newTags, starting: 'true' } })
+        sim.setTags(fresh[0], newTags)
+        sim.leave(old[0])
+        sim.fail('worker-2', 'gateway-1')
+        sim.join(fresh[1], { rtt: 2.4, direction: 310, tags: { ...newTags, starting: 'true' } })
+        sim.setTags(old[1], { ...oldTags, draining: 'true' })
+        await seen(page, old[1], 'draining')
         if (viewport === wide)
           await eventually('round trips', async () => (await page.getByText(' ms').count()) > 9)
         await page.screenshot({ path: join(screenshots, file), type: 'webp', quality: 65 })

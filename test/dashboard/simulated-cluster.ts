@@ -57,6 +57,11 @@ export class SimulatedCluster {
     this.#tell('member-join', 'alive', name)
   }
 
+  setTags(name: string, tags: Readonly<Record<string, string>>): void {
+    this.#put(name, 'alive', { ...this.#positions.get(name), tags })
+    this.#tell('member-update', 'alive', name)
+  }
+
   leave(name: string): void {
     this.#put(name, 'left')
     this.#tell('member-leave', 'left', name)

@@ -1,4 +1,5 @@
 /** The members as the page lists them: kept up to date by events, filtered and sorted. */
+import { DRAIN_TAG, STALL_TAG, STARTING_TAG } from '../../options/reserved-tags.ts'
 import {
   type EventRecord,
   type MemberRecord,
@@ -7,14 +8,24 @@ import {
   type SnapshotRecord,
 } from '../records.ts'
 
-/**
- * The status of a member, with what only the serving member knows: a suspicion, or probes that
- * come back on detours.
- */
-export type Condition = 'failed' | 'suspect' | 'half-open' | 'leaving' | 'alive' | 'left'
-
 /** The most urgent first. */
-export const CONDITIONS: readonly Condition[] = ['failed', 'suspect', 'half-open', 'leaving', 'alive', 'left']
+export const CONDITIONS = [
+  'failed',
+  'suspect',
+  'half-open',
+  'stalled',
+  'leaving',
+  'draining',
+  'starting',
+  'alive',
+  'left',
+] as const
+
+/**
+ * The status of a member, with the reason why it is not ready, and with what only the serving
+ * member detects: a suspicion, or probes that come back on detours.
+ */
+export type Condition = (typeof CONDITIONS)[number]
 
 /** A member in the list. A change makes a new row, so that equal rows are the same object. */
 export interface Row {
@@ -85,7 +96,17 @@ export class PageMemberTable {
 
   /** How many members are in each condition. */
   counts(): Record<Condition, number> {
-    const counts = { failed: 0, suspect: 0, 'half-open': 0, leaving: 0, alive: 0, left: 0 }
+    const counts = {
+      failed: 0,
+      suspect: 0,
+      'half-open': 0,
+      stalled: 0,
+      leaving: 0,
+      draining: 0,
+      starting: 0,
+      alive: 0,
+      left: 0,
+    }
     for (const { condition } of this.#rows.values()) counts[condition] += 1
     return counts
   }
@@ -145,13 +166,16 @@ function rowOf(
 }
 
 function conditionOf(
-  { status }: MemberRecord,
+  { status, tags }: MemberRecord,
   path: PathRecord | undefined,
   suspectedBy: string | null | undefined,
 ): Condition {
   if (status !== 'alive') return status
   if (suspectedBy !== undefined) return 'suspect'
-  return OPEN_PATHS.includes(path?.path ?? null) ? 'alive' : 'half-open'
+  if (!OPEN_PATHS.includes(path?.path ?? null)) return 'half-open'
+  if (tags[STALL_TAG] === 'true') return 'stalled'
+  if (tags[DRAIN_TAG] === 'true') return 'draining'
+  return tags[STARTING_TAG] === 'true' ? 'starting' : 'alive'
 }
 
 function matches(row: Row, word: string): boolean {

@@ -2,9 +2,8 @@
 import { eventParts, toneOf } from '../page/event-text.ts'
 import type { EventRecord } from '../records.ts'
 import { events, selected } from './store.ts'
-import { Moment, Name } from './texts.tsx'
+import { MemberName, Moment, Name } from './texts.tsx'
 
-const MAX_NAME_CHARS = 64
 const MAX_QUOTE_CHARS = 200
 
 export function EventList() {
@@ -44,7 +43,7 @@ function EventText({ event }: { event: EventRecord }) {
               selected.value = text
             }}
           >
-            <Name text={text} limit={MAX_NAME_CHARS} />
+            <MemberName name={text} />
           </button>
         )
       })}

@@ -1,14 +1,15 @@
 /** Draws the map on its canvas. */
 
-import { printable } from '../../util/printable.ts'
 import { EDGE_RADIUS, type Point, type Ring } from '../page/map-layout.ts'
 import { CONDITIONS, type Condition, type Row } from '../page/member-table.ts'
+import type { ShortNames } from '../page/short-names.ts'
 
 interface Drawing {
   readonly spots: readonly { row: Row; point: Point; isChosen: boolean }[]
   readonly rings: readonly Ring[]
   readonly selected: string | undefined
   readonly self: string
+  readonly shortNames: ShortNames
 }
 
 /** A member's position on the canvas, in pixels. */
@@ -28,7 +29,7 @@ const FONT = '12px system-ui, sans-serif'
 
 export function drawMap(
   canvas: HTMLCanvasElement,
-  { spots, rings, selected, self }: Drawing,
+  { spots, rings, selected, self, shortNames }: Drawing,
 ): readonly Spot[] {
   const context = canvas.getContext('2d')
   const { clientWidth: width, clientHeight: height } = canvas
@@ -67,7 +68,7 @@ export function drawMap(
   drawNames(
     context,
     visible.filter((_, i) => drawn[i].isChosen).toReversed(),
-    { selected, self, width, taken },
+    { selected, self, shortNames, width, taken },
     colors,
   )
   return visible
@@ -82,7 +83,10 @@ function colorsOf(canvas: HTMLCanvasElement): Colors {
     failed: color('failed'),
     suspect: color('suspect'),
     'half-open': color('half-open'),
+    stalled: color('stalled'),
     leaving: color('leaving'),
+    draining: color('draining'),
+    starting: color('starting'),
     alive: color('alive'),
     left: color('left'),
     text: color('text'),
@@ -180,6 +184,17 @@ function drawIcon(
     context.lineWidth = 1.5
     context.arc(x, y, arm, 0, 2 * Math.PI)
     context.stroke()
+  } else if (condition === 'starting' || condition === 'draining') {
+    const arm = condition === 'starting' ? -size : size
+    context.lineWidth = 2
+    context.moveTo(x, y - arm)
+    context.lineTo(x, y + arm)
+    context.moveTo(x - arm, y)
+    context.lineTo(x, y + arm)
+    context.lineTo(x + arm, y)
+    context.stroke()
+  } else if (condition === 'stalled') {
+    for (const left of [x - 4, x + 1]) context.fillRect(left, y - 4, 3, 8)
   } else if (condition === 'alive' && size < 3) {
     // Thousands of circles take a tenth of a second. At this size they look like squares.
     context.fillRect(x - size, y - size, 2 * size, 2 * size)
@@ -213,9 +228,10 @@ function drawNames(
   {
     selected,
     self,
+    shortNames,
     width,
     taken,
-  }: { selected: string | undefined; self: string; width: number; taken: Box[] },
+  }: Omit<Drawing, 'spots' | 'rings'> & { width: number; taken: Box[] },
   colors: Colors,
 ): void {
   const isCrowded = spots.length > MAX_LABELS
@@ -227,7 +243,9 @@ function drawNames(
   context.strokeStyle = colors.card
   context.fillStyle = colors.text
   for (const { row, x, y } of new Set([...special, ...named])) {
-    const text = shortened(printable(row.member.name))
+    const room = Math.max(x, width - x) - 9
+    const fits = (label: string) => label.length <= MAX_LABEL_CHARS && context.measureText(label).width < room
+    const text = shortNames.shorten(row.member.name, fits)
     const extent = context.measureText(text).width
     const right = x + 9 + extent < width ? x + 9 : x - 9 - extent
     const box = { left: right, top: y - 7, right: right + extent, bottom: y + 7 }
@@ -240,8 +258,4 @@ function drawNames(
 
 function overlaps(one: Box, other: Box): boolean {
   return one.left < other.right && other.left < one.right && one.top < other.bottom && other.top < one.bottom
-}
-
-function shortened(text: string): string {
-  return text.length > MAX_LABEL_CHARS ? `${text.slice(0, MAX_LABEL_CHARS - 1)}…` : text
 }

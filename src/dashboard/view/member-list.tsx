@@ -8,6 +8,7 @@ import { useSignal } from '@preact/signals'
 import { useLayoutEffect, useRef } from 'preact/hooks'
 import { rttText } from '../page/durations.ts'
 import { CONDITIONS, type Column, type Row } from '../page/member-table.ts'
+import { NameCell, namesWidth } from './name-cell.tsx'
 import { PresenceList } from './presence-list.tsx'
 import {
   condition,
@@ -17,7 +18,6 @@ import {
   isReversed,
   rows,
   selected,
-  self,
   sortBy,
   sortedBy,
   table,
@@ -160,6 +160,7 @@ function Table() {
       aria-label="Members"
       aria-rowcount={all.length + 1}
       aria-colcount={COLUMNS.length}
+      style={{ '--names-width': `${namesWidth.value}px` }}
     >
       <div role="rowgroup">
         <div class="row head" role="row" aria-rowindex={1}>
@@ -232,10 +233,7 @@ function MemberRow({ row, index, top, isActive, open }: MemberRowProps) {
       style={{ top: `${top}px` }}
       onClick={open}
     >
-      <div role="gridcell" class="member" data-condition={row.condition}>
-        <Name text={member.name} />
-        {member.name === self.value && <span class="faint"> (here)</span>}
-      </div>
+      <NameCell row={row} />
       <div role="gridcell" class="condition" data-condition={row.condition}>
         <StatusIcon condition={row.condition} /> <span>{row.condition}</span>
       </div>

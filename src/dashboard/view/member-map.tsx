@@ -10,7 +10,7 @@ import { rttText } from '../page/durations.ts'
 import { edgePoint, type Point } from '../page/map-layout.ts'
 import { CONDITIONS, type Row } from '../page/member-table.ts'
 import { drawMap, type Spot } from './map-drawing.ts'
-import { counts, isDark, layout, rows, selected, self, table } from './store.ts'
+import { counts, isDark, layout, rows, selected, self, shortNames, table } from './store.ts'
 import { Name, StatusIcon } from './texts.tsx'
 
 const HIT_RADIUS_PX = 18
@@ -33,6 +33,7 @@ export function MemberMap() {
         rings: layout.peek().rings,
         selected: selected.peek(),
         self: self.peek(),
+        shortNames: shortNames.peek(),
       })
     }
     const redraw = () => {

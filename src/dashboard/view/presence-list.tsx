@@ -4,7 +4,7 @@ import { useEffect } from 'preact/hooks'
 import type { PresenceRecord } from '../records.ts'
 import { feedState, loadPresences } from './feed.ts'
 import { selected } from './store.ts'
-import { Name } from './texts.tsx'
+import { MemberName, Name } from './texts.tsx'
 
 const POLL_INTERVAL_MS = 2_000
 const MAX_SHOWN = { presences: 200, members: 10, nameChars: 64 } as const
@@ -72,7 +72,7 @@ function Unreachable({ names }: { names: readonly string[] }) {
             selected.value = name
           }}
         >
-          <Name text={name} limit={MAX_SHOWN.nameChars} />
+          <MemberName name={name} />
         </button>
       ))}
       {names.length > MAX_SHOWN.members && `and ${names.length - MAX_SHOWN.members} more`}

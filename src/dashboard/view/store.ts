@@ -3,6 +3,7 @@ import { batch, computed, effect, signal } from '@preact/signals'
 import { eventText } from '../page/event-text.ts'
 import { type Layout, MapLayout } from '../page/map-layout.ts'
 import { CONDITIONS, type Column, type Condition, PageMemberTable } from '../page/member-table.ts'
+import { ShortNames } from '../page/short-names.ts'
 import type { EventRecord, PathRecord, SnapshotRecord } from '../records.ts'
 import { type Details, detailsOf, type Listener } from './feed.ts'
 
@@ -21,6 +22,9 @@ export interface ShownEvent {
 export const table = new PageMemberTable()
 /** A change counter for the table, which is not a signal itself. */
 const revision = signal(0)
+/** The names of all members. They change less often than the table. */
+export const names = signal<readonly string[]>([])
+export const shortNames = computed(() => new ShortNames(names.value))
 /** The member that serves the page. */
 export const self = signal('')
 /** The newest first. */
@@ -77,6 +81,7 @@ export const listener: Listener = {
     batch(() => {
       self.value = snapshot.self
       table.replace(snapshot)
+      updateNames()
       events.value = snapshot.events.map(shown).reverse()
       revision.value += 1
       tick()
@@ -105,6 +110,7 @@ function applyWaiting(): void {
   if (fresh.length === 0) return
   batch(() => {
     for (const event of fresh) table.apply(event)
+    updateNames()
     const newest = fresh.slice(-MAX_EVENTS).map(shown).reverse()
     events.value = [...newest, ...events.value].slice(0, MAX_EVENTS)
     revision.value += 1
@@ -112,6 +118,12 @@ function applyWaiting(): void {
     announce(fresh)
   })
   if (fresh.some((event) => isAbout(event, selected.value))) void loadDetails()
+}
+
+function updateNames(): void {
+  const isCurrent =
+    names.value.length === table.size && names.value.every((name) => table.row(name) !== undefined)
+  if (!isCurrent) names.value = Array.from(table.all(), ({ member }) => member.name)
 }
 
 function shown(event: EventRecord): ShownEvent {

@@ -3,7 +3,7 @@
 import { printable } from '../../util/printable.ts'
 import { durationText } from '../page/durations.ts'
 import type { Condition } from '../page/member-table.ts'
-import { now } from './store.ts'
+import { now, shortNames } from './store.ts'
 
 /**
  * A string from a member. It is always rendered as text, and cannot change the direction of other
@@ -15,6 +15,25 @@ export function Name({ text, limit = Number.POSITIVE_INFINITY }: { text: string;
   return (
     <bdi class="name" title={shown}>
       {shown.slice(0, limit)}…
+    </bdi>
+  )
+}
+
+const MAX_NAME_CHARS = 64
+
+interface MemberNameProps {
+  name: string
+  fits?: (text: string) => boolean
+}
+
+/** The name of a member. If it is shortened, its tooltip and screen readers have all of it. */
+export function MemberName({ name, fits = (text) => text.length <= MAX_NAME_CHARS }: MemberNameProps) {
+  const whole = printable(name)
+  if (fits(whole)) return <Name text={name} />
+  return (
+    <bdi class="name shortened" title={whole}>
+      <span class="unseen">{whole}</span>
+      <span aria-hidden="true">{shortNames.value.shorten(name, fits)}</span>
     </bdi>
   )
 }
@@ -71,6 +90,9 @@ const SHAPES: Readonly<Record<Condition, preact.JSX.Element>> = {
   alive: <circle cx="8" cy="8" r="4" />,
   left: <circle cx="8" cy="8" r="3.5" class="hollow" />,
   leaving: <path d="M3 8h9M8.5 4.5 12 8l-3.5 3.5" class="line" />,
+  starting: <path d="M8 13V4M4.5 7.5 8 4l3.5 3.5" class="line" />,
+  draining: <path d="M8 3v9M4.5 8.5 8 12l3.5-3.5" class="line" />,
+  stalled: <path d="M5.5 3.5v9m5-9v9" class="line thick" />,
   suspect: <path d="M8 2.5 14 13H2z" />,
   'half-open': (
     <>

@@ -71,3 +71,19 @@ test('derives open suspicions from the events of a snapshot', () => {
   assert.equal(table.row('b')?.condition, 'alive')
   assert.equal(table.row('c')?.condition, 'suspect')
 })
+
+test('shows why a live member is not ready, unless it is in greater trouble', () => {
+  const table = tableOf(
+    member('a', { starting: 'true' }),
+    member('b', { starting: 'true', draining: 'true' }),
+    member('c', { 'host-stalled': 'true' }),
+    member('d', { draining: 'false' }),
+    member('e', { draining: 'true' }, 'failed'),
+    member('f', { draining: 'true' }),
+  )
+  table.apply({ type: 'suspect', at: 1, member: 'f', accuser: 'a' })
+  assert.deepEqual(
+    table.select(ALL).map(({ condition }) => condition),
+    ['starting', 'draining', 'stalled', 'alive', 'failed', 'suspect'],
+  )
+})
