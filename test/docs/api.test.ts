@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Cluster } from 'folkmoot'
-import { apiPages } from './api-pages.ts'
+import { earlierReleases, internalNames, undescribedEvents } from './api/checks.ts'
+import { apiPages } from './api/pages.ts'
 import { pages, textOf } from './pages.ts'
 
 const generated = apiPages()
@@ -46,4 +47,27 @@ test('has an example for each everyday call', () => {
     calls.filter((call) => !entryOf(call)?.includes('```ts fragment')),
     [],
   )
+})
+
+test('rejects a constant, a private field and an undeclared type in a signature', () => {
+  const signature =
+    "lead<Value>(work: (term: Shown) => Value, limit = LIMIT_MS, name = this.#name): Term | 'UDP'"
+  assert.deepEqual(
+    internalNames(
+      `## lead()\n\n\`\`\`ts signature\n${signature}\n\`\`\`\n\n- \`cluster: Owner\``,
+      new Set(['Term']),
+    ),
+    ['Shown', 'LIMIT_MS', '#name', 'Owner'].map(
+      (name) => `the internal name ${name} appears under "## lead()"`,
+    ),
+  )
+})
+
+test('rejects an event without a description', () => {
+  const page = "- `'member-join': [MemberEvent]`\n- `fatal: [Error]`: The member has shut down."
+  assert.deepEqual(undescribedEvents(page), ['the event member-join has no doc comment'])
+})
+
+test('rejects a remark on an earlier release', () => {
+  assert.equal(earlierReleases('It is 0 for Folkmoot 0.4. Serf 0.9 waits for 0.5 s.').length, 1)
 })
