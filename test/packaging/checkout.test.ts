@@ -28,7 +28,7 @@ describe('a fresh clone', { concurrency: 2, skip }, () => {
   for (const version of IS_RELEASE ? NODE_LINES : NODE_LINES.slice(-1)) {
     test(`installs, starts and passes tests on Node ${version}`, async (t) => {
       const folder = folderIn(t, tmpdir())
-      const checkout = join(folder, 'folkmoot')
+      const checkout = join(folder, 'folkmoot-main')
       await run('git', ['clone', '--quiet', root, checkout])
       const programs = join(folder, 'bin')
       if (version === '26') {

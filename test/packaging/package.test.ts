@@ -200,16 +200,17 @@ describe('the first program of the README', { concurrency: 2, skip }, () => {
     ['program.cjs', COMMON_JS],
   ]) {
     test(`runs as ${file}`, async (t) => {
-      const seed = await startMember(t, { nodeName: 'seed' })
+      const seed = await startMember(t, { nodeName: 'two', tags: { role: 'greeter' } })
+      seed.subscribe('greet', (message) => `two greets ${message.text()}`)
       const folder = folderIn(t, await consumer(), { [file]: program })
       const { port } = seed.localMember()
-      const { child, output } = start(t, process.execPath, [file, 'newcomer', `127.0.0.1:${port}`], folder)
-      await until(() => seed.member('newcomer')?.status === 'alive', output)
-      await until(() => output().includes('joined seed'), output)
+      const { child, output } = start(t, process.execPath, [file, 'one', `127.0.0.1:${port}`], folder)
+      await until(() => seed.member('one')?.status === 'alive', output)
+      await until(() => output().includes('two greets Ada'), output)
       child.kill('SIGTERM')
       const [code] = await once(child, 'exit')
       assert.equal(code, 0, output())
-      await until(() => seed.member('newcomer')?.status === 'left', output)
+      await until(() => seed.member('one')?.status === 'left', output)
     })
   }
 })
