@@ -1,5 +1,5 @@
 /** Which modules of the product a compiled test imports by their paths, instead of by the package's name. */
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { dirname, relative, resolve, sep } from 'node:path'
 
 /** Includes the imports of the test's helpers. The paths are relative to `dist`, with forward slashes. */
@@ -10,4 +10,22 @@ export function productImportsOf(module: string, dist: string, seen = new Set<st
   if (/^(src|workers)\//.test(path)) return [path]
   const imports = readFileSync(module, 'utf8').matchAll(/^(?:import|export) (?:.* from )?"(\.[^"]+)"/gm)
   return [...imports].flatMap(([, next]) => productImportsOf(resolve(dirname(module), next), dist, seen))
+}
+
+/**
+ * The internal modules and names that the test itself imports, and that `dist` does not have.
+ * Entry points are left out: a name that is missing there must fail the test.
+ */
+export function removedImportsOf(module: string, dist: string): string[] {
+  const imports = readFileSync(module, 'utf8').matchAll(/^import \{ (.*) \} from "(\.[^"]+)"/gm)
+  return [...imports].flatMap(([, names, specifier]) => {
+    const target = resolve(dirname(module), specifier)
+    const path = relative(dist, target).replaceAll(sep, '/')
+    if (!/^(src|workers)\//.test(path) || path.endsWith('/index.js')) return []
+    if (!existsSync(target)) return [path]
+    const list = /^export \{ (.*) \};$/m.exec(readFileSync(target, 'utf8'))?.[1] ?? ''
+    const exported = list.split(', ').map((name) => name.split(' as ').at(-1))
+    const imported = names.split(', ').map((name) => name.split(' as ')[0])
+    return imported.filter((name) => !exported.includes(name)).map((name) => `${name} of ${path}`)
+  })
 }
