@@ -37,26 +37,28 @@ function startBench(t: TestContext, flags: string, library: string) {
     readdirSync('/proc')
       .filter((pid) => /^\d+$/.test(pid) && read(pid, 'environ').includes(folder))
       .map((pid) => read(pid, 'cmdline'))
-  return { child, exited, commandLines, results: () => readReport(join(folder, 'report.json')).results }
+  return { child, exited, commandLines, report: () => readReport(join(folder, 'report.json')) }
 }
 
 describe('npm run bench', { concurrency: true, skip: process.platform !== 'linux' }, () => {
   test('an interrupt ends every process, and keeps the results so far', async (t) => {
-    const flags = '--only micro,large --systems Folkmoot --rows idle'
-    const { child, exited, commandLines, results } = startBench(t, flags, import.meta.resolve('folkmoot'))
+    const flags = '--only micro,large,sweep --systems Folkmoot --rows idle'
+    const { child, exited, commandLines, report } = startBench(t, flags, import.meta.resolve('folkmoot'))
     await eventually('members', () => commandLines().some((line) => line.includes('pack-program')), WAIT)
     child.kill('SIGINT')
     await exited
     await eventually('the end of all processes', () => commandLines().length === 0, WAIT)
-    assert.ok(results().some(({ name, tables }) => name === 'micro' && tables[0].rows.length > 0))
+    assert.ok(report().results.some(({ name, tables }) => name === 'micro' && tables[0].rows.length > 0))
+    assert.deepEqual(report().skipped, ['`sweep`: the run ended before it'])
+    assert.match(report().results[0].remark ?? '', /Folkmoot \d\S+ \(commit /)
   })
 
   test('the sweep stops at a size whose processes die, and continues in the simulator', async (t) => {
     const flags = '--only sweep --systems Folkmoot --members 12,14'
-    const { exited, results } = startBench(t, flags, 'data:text/javascript,process.exit(1)')
+    const { exited, report } = startBench(t, flags, 'data:text/javascript,process.exit(1)')
     await exited
     assert.deepEqual(
-      results()[0].tables[0].rows.map(({ members, system }) => `${members} ${system}`),
+      report().results[0].tables[0].rows.map(({ members, system }) => `${members} ${system}`),
       ['12 Folkmoot', '12 Folkmoot, simulated', '14 Folkmoot, simulated'],
     )
   })
