@@ -1,17 +1,28 @@
 /** The stages of the test suite. A file belongs to the first stage that names the start of its path. */
 
 export const STAGES = {
+  /** Needs Node.js alone, like `quick`, but would almost double its time. */
+  slow: [
+    'cluster/lifecycle/drain-and-signals.test',
+    'docs/examples.test',
+    'unit/architecture.test',
+    'unit/gossip/events/uncounted-losses.test',
+    'unit/gossip/push-pull/push-pull.parts.test',
+    'unit/links/connection/direct-connection.test',
+    'unit/links/ending.drain.test',
+    'unit/links/links.bad-peers.test',
+    'unit/links/links.lifecycle.test',
+    'unit/links/links.losses.test',
+  ],
   /** `npm test`: needs Node.js alone. */
   quick: [
     'unit/',
-    'cluster/lifecycle/drain-and-signals.test',
     'cluster/membership/killed-process.test',
     'cluster/events/query.test',
     'cluster/lifecycle/start-and-stop.test',
     'dashboard/http-interface.test',
     'dashboard/http2.test',
     'docs/cluster.test',
-    'docs/examples.test',
     'docs/links.test',
     'docs/tables.test',
     'platforms/graceful-shutdown.test',

@@ -36,7 +36,7 @@ jobs:
       - run: npm ci
       - run: npm run check
       - run: npm start -- --for 10
-      - run: npm test
+      - run: npm test && npm test -- --stage slow
         env:
           # With CI=true, a test fails instead of being skipped if its program is missing.
           CI: 'false'
