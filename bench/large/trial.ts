@@ -165,9 +165,9 @@ async function play(cluster: LargeCluster, order: TrialOrder, isOwnNetwork: bool
   }
 
   await atRest('idle', async () => {
-    if (isFullIdle(order.idleMs))
-      trial.isAbandoned = !(await waitForRest(order.members, isOwnNetwork ? trafficSoFar : undefined))
-    if (!trial.isAbandoned) trial.idle = await measureIdle(cluster.packs, order.idleMs)
+    const read = isOwnNetwork ? trafficSoFar : undefined
+    if (isFullIdle(order.idleMs) && !(await waitForRest(order.members, read))) return
+    trial.idle = await measureIdle(cluster.packs, order.idleMs)
   })
   for (let i = 0; i < repeats; i++)
     await atRest('event', async () =>

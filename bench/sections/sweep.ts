@@ -108,7 +108,7 @@ function resultOf(steps: readonly Step[]): SectionResult {
       {
         title: 'Time until every member has the result, and the cost of a member',
         rows: steps.map(({ members, system, cells }) => ({ members, system, ...cells })),
-        note: `">" marks a try that reached its limit. Idle costs are per member. Except in a quick run, those of live members cover one whole push/pull period of a cluster at rest. Simulated bytes have no IP headers.${overloads.join('')}`,
+        note: `">" marks a try that reached its limit. Idle costs are per member. Except in a quick run, those of live members cover one whole push/pull period of a cluster at rest, and are missing if its traffic did not settle. Simulated bytes have no IP headers.${overloads.join('')}`,
       },
     ],
     plots: [
