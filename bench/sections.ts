@@ -34,8 +34,8 @@ export const SECTIONS: readonly Section[] = [
   },
   {
     name: 'large',
-    about: '300 live members join, crash and heal a partition',
-    minutes: 9,
+    about: '300 live members join, crash and heal a partition, and 200 are replaced',
+    minutes: 13,
     uses: ['Go', 'namespaces', 'root'],
     aliases: ['mass-join'],
     overview: {

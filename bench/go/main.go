@@ -23,7 +23,7 @@ func main() {
 	prints := len(os.Args) > 3
 	var heard int64
 	events := make(chan serf.Event, 64)
-	member, err := lan.Create(name, ip, events)
+	member, err := lan.Create(name, ip, nil, events)
 	if err != nil {
 		fmt.Println(err)
 		os.Exit(1)

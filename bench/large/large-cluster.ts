@@ -1,18 +1,21 @@
 /** A cluster of packs. Each method changes it, and measures until all members have the result. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { cut } from './firewall.ts'
+import type { Identity } from './identities.ts'
 import { type FalseFailures, MemberLists } from './member-lists.ts'
 import { GossipMeter, type Usage, usageSoFar } from './meter.ts'
-import { type Kind, type Member, membersOf, numberOf, type OnLine, Pack } from './pack.ts'
+import { type Kind, type Member, membersOf, type OnLine, Pack } from './pack.ts'
 
 export interface Measurement {
   /** Until the last member had the result, or until the wait ended if some are `missing`. */
   ms: number
-  /** Wrong entries in the members' lists, or members without the event. */
+  /** Wrong entries in the members' lists, or members without the event or without a successor. */
   missing: number
   hasGossipEnded: boolean
   usage: Usage
   falseFailures: FalseFailures
+  /** The members that have left gracefully, and were reported as failed. */
+  failedLeavers?: number
 }
 
 export interface Formation extends Measurement {
@@ -42,12 +45,15 @@ export class LargeCluster {
   /** Those that run, and are not isolated. */
   packs: Pack[] = []
   readonly #hasFirewall: boolean
+  readonly #identityOf: (number: number) => Identity
+  readonly #numbersByName = new Map<string, number>()
   readonly #lists = new MemberLists()
   readonly #members: Member[] = []
   /** By the name of the event, and the number of the member. */
   readonly #eventTimes = new Map<string, Map<number, number>>()
 
-  constructor(hasFirewall: boolean) {
+  constructor(hasFirewall: boolean, identityOf: (number: number) => Identity) {
+    this.#identityOf = identityOf
     this.#hasFirewall = hasFirewall
   }
 
@@ -68,10 +74,7 @@ export class LargeCluster {
    * The limit counts from the last join.
    */
   async join(packs: readonly Pack[], seed: Pack, intervalMs: number, limitMs: number): Promise<Formation> {
-    // The packs take turns, and a small one has its turns spread over the whole time.
-    const joiners = packs
-      .flatMap((pack) => pack.members.map((member, i) => ({ pack, member, turn: i / pack.members.length })))
-      .sort((a, b) => a.turn - b.turn)
+    const joiners = inTurns(packs)
     const from = Date.now()
     let [begun, failedJoins, lastJoinMs, isOver] = [0, 0, 0, false]
     let membersAtFirstFailure: number | undefined
@@ -105,6 +108,46 @@ export class LargeCluster {
       membersAtFirstFailure,
       hasCollapsed: begun < joiners.length,
     }
+  }
+
+  /**
+   * Replaces all members on a fixed schedule, as a rolling deploy does: a new member joins the seed,
+   * and then an old one leaves. The seed is replaced last. The limit counts from the end of the schedule.
+   */
+  async replace(seed: Pack, intervalMs: number, limitMs: number): Promise<Measurement> {
+    const others = inTurns(this.packs.filter((pack) => pack !== seed))
+    const [oldSeed] = seed.members
+    let remaining = others.length + 1
+    let isOver = false
+    const replaceOne = async (pack: Pack, old: Member, contact: Member) => {
+      if (isOver) return
+      const successor = this.#newMember(pack.kind)
+      await pack.add(successor)
+      while (!isOver && !(await pack.join(successor, contact))) await sleep(JOIN_RETRY_MS)
+      pack.leave(old)
+      this.#lists.leave(old, Date.now())
+      remaining -= 1
+      if (remaining === 0) this.#lists.observe(membersOf(this.packs))
+    }
+    const replaceAll = async () => {
+      await Promise.all(
+        others.map(({ pack, member }, i) =>
+          sleep(i * intervalMs).then(() => replaceOne(pack, member, oldSeed)),
+        ),
+      )
+      await replaceOne(seed, oldSeed, others[0].pack.members[0])
+    }
+    const goal = {
+      missing: () => (remaining > 0 ? remaining : this.#lists.wrongEntries),
+      reachedAt: () => this.#lists.correctedAt,
+    }
+    const measurement = await this.#measure(
+      () => void replaceAll(),
+      goal,
+      others.length * intervalMs + limitMs,
+    )
+    isOver = true
+    return { ...measurement, failedLeavers: this.#lists.failedLeavers.size }
   }
 
   /**
@@ -211,12 +254,29 @@ export class LargeCluster {
     const number = this.#lists.add(kind)
     // On a shared loopback, the second byte keeps the clusters of two benchmarks apart.
     const ip = `127.${100 + (process.pid % 100)}.${Math.floor(number / HOSTS_PER_SUBNET)}.${(number % HOSTS_PER_SUBNET) + 1}`
-    this.#members.push({ number, ip, kind })
+    const identity = this.#identityOf(number)
+    this.#numbersByName.set(identity.name, number)
+    this.#members.push({ number, ip, kind, ...identity })
     return this.#members[number]
   }
 
-  readonly #onLine: OnLine = (type, observer, subject, at) => {
-    if (type === 'event') this.#eventTimes.get(subject)?.set(observer, at)
-    else this.#lists.record(observer, numberOf(subject), type === 'alive', at)
+  #numberOf(name: string): number {
+    const number = this.#numbersByName.get(name)
+    if (number === undefined) throw new Error(`${name} is not a member of this cluster`)
+    return number
   }
+
+  readonly #onLine: OnLine = (type, observerName, subject, at) => {
+    const observer = this.#numberOf(observerName)
+    if (type === 'event') this.#eventTimes.get(subject)?.set(observer, at)
+    else if (type === 'left') this.#lists.recordLeave(observer, this.#numberOf(subject), at)
+    else this.#lists.record(observer, this.#numberOf(subject), type === 'alive', at)
+  }
+}
+
+/** The packs take turns, and a small one has its turns spread over the whole time. */
+function inTurns(packs: readonly Pack[]): { pack: Pack; member: Member }[] {
+  return packs
+    .flatMap((pack) => pack.members.map((member, i) => ({ pack, member, turn: i / pack.members.length })))
+    .sort((a, b) => a.turn - b.turn)
 }

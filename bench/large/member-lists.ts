@@ -4,6 +4,8 @@
  */
 import type { Kind, Member } from './pack.ts'
 
+type Numbered = Pick<Member, 'number'>
+
 export interface FalseFailures {
   /** The members that at least one member that could reach them has reported as failed. */
   members: number
@@ -29,6 +31,9 @@ export class MemberLists {
   wrongEntries = 0
   /** The time of the last event that corrected such an entry. */
   correctedAt = 0
+  /** The members that have left, and that a remaining member has reported as failed. */
+  readonly failedLeavers = new Set<number>()
+  readonly #leavers = new Set<number>()
   readonly #lists: List[] = []
   #observers = new Set<number>()
   #sides = 0
@@ -44,10 +49,16 @@ export class MemberLists {
   }
 
   /** From now on, these members and all others cannot reach each other. */
-  split(members: readonly Member[], now: number): void {
+  split(members: readonly Numbered[], now: number): void {
     this.#sides += 1
     this.#splitAt = now
     for (const { number } of members) this.#lists[number].side = this.#sides
+  }
+
+  /** From now on, no list should have this member. */
+  leave(member: Numbered, now: number): void {
+    this.#leavers.add(member.number)
+    this.split([member], now)
   }
 
   /** Undoes the last split. */
@@ -60,7 +71,7 @@ export class MemberLists {
   }
 
   /** Counts the wrong entries of these members from now on. Call it after each change of the truth. */
-  observe(observers: readonly Member[]): void {
+  observe(observers: readonly Numbered[]): void {
     this.#observers = new Set(observers.map(({ number }) => number))
     this.wrongEntries = 0
     for (const observer of this.#observers)
@@ -68,15 +79,23 @@ export class MemberLists {
   }
 
   /** The number of a member that `observer` can reach and does not list. */
-  missingFrom({ number: observer }: Member): number | undefined {
+  missingFrom({ number: observer }: Numbered): number | undefined {
     const { isAlive } = this.#lists[observer]
     const subject = this.#lists.findIndex((_, other) => !isAlive[other] && this.#isWrong(observer, other))
     return subject < 0 ? undefined : subject
   }
 
   record(observer: number, subject: number, isAlive: boolean, at: number): void {
+    if (!isAlive && !this.#leavers.has(observer)) this.#judgeFailure(this.#lists[observer], subject, at)
+    this.#setEntry(observer, subject, isAlive, at)
+  }
+
+  recordLeave(observer: number, subject: number, at: number): void {
+    this.#setEntry(observer, subject, false, at)
+  }
+
+  #setEntry(observer: number, subject: number, isAlive: boolean, at: number): void {
     const list = this.#lists[observer]
-    if (!isAlive) this.#judgeFailure(list, subject, at)
     const wasWrong = this.#isWrong(observer, subject)
     list.isAlive[subject] = isAlive
     list.changedAt[subject] = at
@@ -110,6 +129,7 @@ export class MemberLists {
 
   #judgeFailure(list: List, subject: number, at: number): void {
     const { side, formerSide } = this.#lists[subject]
+    if (this.#leavers.has(subject)) this.failedLeavers.add(subject)
     if (side !== list.side) return
     if (formerSide !== list.formerSide) {
       // Events arrive in batches, so this one may be older than the healing.

@@ -20,12 +20,18 @@ function flush(): void {
   output = ''
 }
 
-for (const [name, ip] of addresses.map((address) => address.split('@'))) {
+async function start(name: string, ip: string, tags: string): Promise<void> {
   const threads = addresses.length === 1 ? 'per-actor' : 'none'
-  const member = await PackedCluster.create({ nodeName: name, bind: `${ip}:7946`, threads })
+  const member = await PackedCluster.create({
+    nodeName: name,
+    bind: `${ip}:7946`,
+    threads,
+    tags: JSON.parse(tags),
+  })
   for (const [type, kind] of [
     ['member-join', 'alive'],
     ['member-failed', 'failed'],
+    ['member-leave', 'left'],
   ] as const) {
     member.on(type, (event) => {
       for (const subject of event.members) report(kind, name, subject.name)
@@ -34,12 +40,24 @@ for (const [name, ip] of addresses.map((address) => address.split('@'))) {
   member.on('user-event', (event) => report('event', name, event.name))
   members.set(name, member)
 }
+
+async function leave(name: string): Promise<void> {
+  const member = members.get(name)
+  members.delete(name)
+  // A leave that times out shows in the lists of the other members.
+  await member?.leave().catch(() => undefined)
+  await member?.shutdown()
+}
+
+for (const [name, ip, tags] of addresses.map((address) => address.split('@'))) await start(name, ip, tags)
 report('ready', '-', '-')
 
 for await (const line of createInterface({ input: process.stdin })) {
-  const [order, name, argument] = line.split(' ')
+  const [order, name, argument, tags] = line.split(' ')
   const member = members.get(name)
   if (order === 'event') void member?.userEvent(argument, PAYLOAD)
+  else if (order === 'start') void start(name, argument, tags).then(() => report('started', name, 'yes'))
+  else if (order === 'leave') void leave(name)
   else {
     void member?.join([argument]).then(
       () => report('joined', name, 'yes'),

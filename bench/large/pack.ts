@@ -1,10 +1,11 @@
 /**
  * A pack is a process with one or more members of Folkmoot, or of Serf's Go library. Both programs
- * take `NAME@IP` for each member as arguments, and end with their input.
+ * take `NAME@IP@TAGS` for each member as arguments, and end with their input. The tags are JSON.
  *
- *     input:   join NAME ADDRESS            event NAME EVENT
- *     output:  ready - - TIME               joined NAME yes|no TIME
- *              alive|failed NAME OTHER TIME   event NAME EVENT TIME
+ *     input:   start NAME IP TAGS           join NAME ADDRESS
+ *              leave NAME                   event NAME EVENT
+ *     output:  ready - - TIME               started|joined NAME yes|no TIME
+ *              event NAME EVENT TIME        alive|failed|left NAME OTHER TIME
  *
  * The output is batched, so each line has the time of the wall clock in milliseconds.
  */
@@ -15,33 +16,33 @@ import type { Readable, Writable } from 'node:stream'
 import { kill, killAtExit } from '../../test/support/processes/child-process.ts'
 import { PREVIOUS_RELEASE, releasedLibrary } from '../../test/support/released.ts'
 import { goProgram } from '../members/serf-library-process.ts'
+import type { Identity } from './identities.ts'
 
 /** `previous` is the previous release of Folkmoot. */
 export type Kind = 'Folkmoot' | 'Serf' | 'previous'
 
-export interface Member {
+export interface Member extends Identity {
   /** Its index in the cluster. */
   readonly number: number
   readonly ip: string
   readonly kind: Kind
 }
 
-export type OnLine = (kind: string, observer: number, subject: string, at: number) => void
+export type OnLine = (kind: string, observer: string, subject: string, at: number) => void
 
 /** The firewall finds the connections of a pack by its group ID. */
 let lastGid = 40_000
 
-export const nameOf = (number: number): string => `m${number}`
-export const numberOf = (name: string): number => Number(name.slice(1))
 export const membersOf = (packs: readonly Pack[]): Member[] => packs.flatMap(({ members }) => members)
 
 export class Pack {
   readonly kind: Kind
-  readonly members: readonly Member[]
+  members: readonly Member[]
   readonly gid: number | undefined
   readonly #child: ChildProcessByStdio<Writable, Readable, null>
   readonly #ready: Promise<void>
-  readonly #joins = new Map<number, (isJoined: boolean) => void>()
+  /** Receives the result of each member's last order, by its name. */
+  readonly #results = new Map<string, (isDone: boolean) => void>()
 
   private constructor(
     members: readonly Member[],
@@ -53,7 +54,7 @@ export class Pack {
     this.kind = kind
     this.gid = hasFirewall ? ++lastGid : undefined
     this.members = members
-    const addresses = members.map(({ number, ip }) => `${nameOf(number)}@${ip}`)
+    const addresses = members.map(({ name, ip, tags }) => `${name}@${ip}@${JSON.stringify(tags)}`)
     const child = spawn(program, [...args, ...addresses], {
       gid: this.gid,
       env: {
@@ -75,8 +76,8 @@ export class Pack {
       createInterface({ input: child.stdout }).on('line', (line) => {
         const [type, observer, subject, at] = line.split(' ')
         if (type === 'ready') resolve()
-        else if (type === 'joined') this.#joins.get(numberOf(observer))?.(subject === 'yes')
-        else if (at !== undefined) onLine(type, numberOf(observer), subject, Number(at))
+        else if (type === 'started' || type === 'joined') this.#results.get(observer)?.(subject === 'yes')
+        else if (at !== undefined) onLine(type, observer, subject, Number(at))
       })
     })
   }
@@ -97,17 +98,33 @@ export class Pack {
   }
 
   /** Resolves with whether the join has succeeded. A member can have one join at a time. */
-  join({ number }: Member, { ip }: Member): Promise<boolean> {
-    this.#child.stdin.write(`join ${nameOf(number)} ${ip}:7946\n`)
-    return new Promise((resolve) => this.#joins.set(number, resolve))
+  join({ name }: Member, { ip }: Member): Promise<boolean> {
+    return this.#ask('join', name, `${ip}:7946`)
+  }
+
+  /** Starts one more member in this process. */
+  async add(member: Member): Promise<void> {
+    this.members = [...this.members, member]
+    await this.#ask('start', member.name, `${member.ip} ${JSON.stringify(member.tags)}`)
+  }
+
+  /** The member begins to leave the cluster, and then shuts down. */
+  leave(member: Member): void {
+    this.members = this.members.filter((other) => other !== member)
+    this.#child.stdin.write(`leave ${member.name}\n`)
   }
 
   /** Its first member sends a user event. */
   userEvent(name: string): void {
-    this.#child.stdin.write(`event ${nameOf(this.members[0].number)} ${name}\n`)
+    this.#child.stdin.write(`event ${this.members[0].name} ${name}\n`)
   }
 
   kill(): Promise<void> {
     return kill(this.#child)
+  }
+
+  #ask(order: 'start' | 'join', name: string, details: string): Promise<boolean> {
+    this.#child.stdin.write(`${order} ${name} ${details}\n`)
+    return new Promise((resolve) => this.#results.set(name, resolve))
   }
 }

@@ -9,6 +9,7 @@ import { PREVIOUS_RELEASE, releasedFolder } from '../../test/support/released.ts
 import type { Context } from '../../test/support/report/report.ts'
 import { hasSerfLibrary } from '../members/serf-library-process.ts'
 import { hasFirewall } from './firewall.ts'
+import { podIdentity, shortIdentity } from './identities.ts'
 import { type Formation, LargeCluster, type Measurement } from './large-cluster.ts'
 import { type IdleCost, measureIdle } from './meter.ts'
 import type { Kind, Pack } from './pack.ts'
@@ -36,13 +37,17 @@ export const LIMITS_MS = {
   isolated: 90_000,
   partition: 60_000,
   heal: 40_000,
+  replace: 60_000,
 }
 export type Scenario = keyof typeof LIMITS_MS
 
 export interface TrialOrder {
   system: System
   members: number
-  /** The cluster forms in a burst if `burst` is among them, and otherwise at `joinsPerSecond`. */
+  /**
+   * The cluster forms in a burst if `burst` is among them, and otherwise at `joinsPerSecond`. With
+   * `replace`, its members have the names and tags of pods.
+   */
   scenarios: readonly Scenario[]
   joinsPerSecond: number
   /** The tries of `event`, and up to `SINGLE_PROCESSES` tries of `crash` and `newcomer`. */
@@ -79,6 +84,11 @@ export function defaultJoinRate(members: number): number {
   return Math.max(1, Math.min(15, Math.floor(8_000 / members)))
 }
 
+/** A replacement is a join and a leave, so its rate is lower: 5 a second by default. */
+export function replacementRate(joinsPerSecond: number): number {
+  return joinsPerSecond / 3
+}
+
 /** The systems that were asked for, or else `defaults`, without those that are not installed. */
 export function chooseSystems({ systems, withRelease }: Context, defaults: readonly System[]): System[] {
   const isSystem = (name: string): name is System => Object.hasOwn(SYSTEMS, name)
@@ -110,6 +120,7 @@ export function expectedSeconds(orders: readonly TrialOrder[]): number {
       isolated: 60,
       partition: scenarios.includes('heal') ? 0 : 35,
       heal: order.partitionMs / 1_000 + 15,
+      replace: members / replacementRate(joinsPerSecond) + 15,
     }
     const formation = 8 + members / (scenarios.includes('burst') ? 20 : joinsPerSecond)
     return scenarios.reduce((sum, scenario) => sum + seconds[scenario], formation)
@@ -207,13 +218,21 @@ async function play(cluster: LargeCluster, order: TrialOrder, isOwnNetwork: bool
     await sleep(Math.max(0, healsAt - Date.now()))
     record('heal', await heal(limit('heal')))
   })
+  await atRest('replace', async () =>
+    record(
+      'replace',
+      await cluster.replace(seed, 1_000 / replacementRate(order.joinsPerSecond), limit('replace')),
+    ),
+  )
   return trial
 }
 
-const [, script, loopback, order, firewall] = process.argv
+const [, script, loopback, orderJson, firewall] = process.argv
 if (script === import.meta.filename) {
-  const cluster = new LargeCluster(loopback === 'own' && firewall === 'firewall')
-  const trial = await play(cluster, JSON.parse(order), loopback === 'own')
+  const order: TrialOrder = JSON.parse(orderJson)
+  const identityOf = order.scenarios.includes('replace') ? podIdentity : shortIdentity
+  const cluster = new LargeCluster(loopback === 'own' && firewall === 'firewall', identityOf)
+  const trial = await play(cluster, order, loopback === 'own')
   await cluster.end()
   process.stdout.write(JSON.stringify(trial), () => process.exit(0))
 }

@@ -1,4 +1,4 @@
-/** Hundreds of live members on real sockets, while they join, fail, and heal a partition. */
+/** Hundreds of live members on real sockets, while they join, fail, heal a partition, and are replaced. */
 import { pushPullPeriod } from '../../src/gossip/table/protocol-rules.ts'
 import { LAN } from '../../src/options/defaults.ts'
 import type { Cell, Context, SectionResult, Table } from '../../test/support/report/report.ts'
@@ -13,6 +13,7 @@ import {
   expectedSeconds,
   LIMITS_MS,
   MIN_MEMBERS,
+  replacementRate,
   runTrial,
   type Scenario,
   SYSTEMS,
@@ -23,8 +24,8 @@ import {
 type Run = Trial & { order: TrialOrder }
 type Row = Record<string, Cell>
 
-const FULL = { members: 300, repeats: 3, partitionMs: 36_000 }
-const QUICK = { members: MIN_MEMBERS, repeats: 1, partitionMs: 12_000 }
+const FULL = { members: 300, pods: 200, repeats: 3, partitionMs: 36_000 }
+const QUICK = { members: MIN_MEMBERS, pods: MIN_MEMBERS, repeats: 1, partitionMs: 12_000 }
 const QUICK_IDLE_MS = 2_000
 
 const DEFAULT_SCENARIOS: readonly Scenario[] = [
@@ -35,6 +36,7 @@ const DEFAULT_SCENARIOS: readonly Scenario[] = [
   'newcomer',
   'partition',
   'heal',
+  'replace',
 ]
 const FIREWALL_SCENARIOS: readonly Scenario[] = ['unreachable', 'isolated', 'partition', 'heal']
 
@@ -49,6 +51,8 @@ const TITLES: Record<Scenario, (order: TrialOrder) => string> = {
   isolated: () => 'one member loses all others',
   partition: () => 'each half loses the other',
   heal: ({ partitionMs }) => `a partition heals after ${partitionMs / 1_000} s`,
+  replace: ({ joinsPerSecond }) =>
+    `all are replaced, ${formatNumber(replacementRate(joinsPerSecond))} a second`,
 }
 
 const isScenario = (name: string): name is Scenario => Object.hasOwn(LIMITS_MS, name)
@@ -83,6 +87,10 @@ function measurementCells(tries: readonly Measurement[]): Row {
     ...optional(
       'late reports',
       tries.map(({ falseFailures }) => falseFailures.lateReports),
+    ),
+    ...optional(
+      'leaves seen as failures',
+      tries.map(({ failedLeavers = 0 }) => failedLeavers),
     ),
     ...optional(
       'missing',
@@ -134,7 +142,11 @@ function rowsOf(scenario: Scenario, system: string, runs: readonly Run[]): Row[]
   }))
 }
 
-/** The tables of one size. */
+function clusterTitle({ members, scenarios }: TrialOrder): string {
+  return `${formatNumber(members)} members${scenarios.includes('replace') ? ' with pod names and tags' : ''}`
+}
+
+/** The tables of the clusters with one title. */
 function tablesOf(runs: readonly Run[]): Table[] {
   const [{ order }] = runs
   return Object.keys(LIMITS_MS)
@@ -147,7 +159,7 @@ function tablesOf(runs: readonly Run[]): Table[] {
           : !run.measurements.some((one) => one.scenario === scenario))
       const leftOut = runs.filter(isLeftOut).map((run) => run.order.system)
       return {
-        title: `${formatNumber(order.members)} members: ${TITLES[scenario](order)}`,
+        title: `${clusterTitle(order)}: ${TITLES[scenario](order)}`,
         rows: groupBy(runs, (run) => run.order.system).flatMap((group) => rowsOf(scenario, ...group)),
         note:
           leftOut.length === 0
@@ -170,7 +182,7 @@ function summaryOf({ title, rows }: Table): Row[] {
 }
 
 function resultOf(runs: readonly Run[]): SectionResult {
-  const tables = groupBy(runs, ({ order }) => String(order.members)).flatMap(([, ofSize]) => tablesOf(ofSize))
+  const tables = groupBy(runs, ({ order }) => clusterTitle(order)).flatMap(([, alike]) => tablesOf(alike))
   return {
     title: 'Large clusters',
     method:
@@ -181,15 +193,18 @@ function resultOf(runs: readonly Run[]): SectionResult {
   }
 }
 
-/** A burst needs a cluster of its own. All other scenarios share one. */
+/** A burst and a replacement each need a cluster of their own. All other scenarios share one. */
 function ordersOf(context: Context): TrialOrder[] {
   const scope = context.size === 'quick' ? QUICK : FULL
   const scenarios = (context.rows?.filter(isScenario) ?? DEFAULT_SCENARIOS).filter(
     (scenario) => hasFirewall() || !FIREWALL_SCENARIOS.includes(scenario),
   )
-  const clusters = groupBy(scenarios, (scenario) => String(scenario === 'burst')).map(([, group]) => group)
+  const clusters = groupBy(
+    scenarios.filter((scenario) => scenario !== 'replace'),
+    (scenario) => String(scenario === 'burst'),
+  ).map(([, group]) => group)
   const systems = chooseSystems(context, ['Folkmoot', 'Serf', 'mixed'])
-  return (context.members ?? [scope.members]).flatMap((members) => {
+  const ordersAt = (members: number, groups: readonly Scenario[][]): TrialOrder[] => {
     const shared = {
       members,
       repeats: scope.repeats,
@@ -200,9 +215,14 @@ function ordersOf(context: Context): TrialOrder[] {
       limitMs: context.limitMs,
     }
     // The systems take turns, so that a change in the machine's speed affects all of them.
-    const round = clusters.flatMap((scenarios) => systems.map((system) => ({ ...shared, scenarios, system })))
+    const round = groups.flatMap((scenarios) => systems.map((system) => ({ ...shared, scenarios, system })))
     return Array.from({ length: context.tries ?? 1 }, () => round).flat()
-  })
+  }
+  const podCounts = scenarios.includes('replace') ? (context.members ?? [scope.pods]) : []
+  return [
+    ...(context.members ?? [scope.members]).flatMap((members) => ordersAt(members, clusters)),
+    ...podCounts.flatMap((members) => ordersAt(members, [['replace']])),
+  ]
 }
 
 export async function run(context: Context): Promise<SectionResult> {

@@ -25,6 +25,12 @@ describe('large clusters', { concurrency: true, skip }, () => {
         assert.ok(Number(medianOf(rows[0][column])) > 0, `${title}: ${column}`)
   })
 
+  test('a mixed cluster of pods is replaced', async () => {
+    const { tables } = await large.run({ ...QUICK, systems: ['mixed'], rows: ['replace'] })
+    assert.match(tables[1].title, /pod names and tags: all are replaced/)
+    assert.ok(Number(medianOf(tables[1].rows[0]['complete, s'])) > 0)
+  })
+
   test('a scenario that reaches its limit says so', async () => {
     const { tables } = await large.run({ ...QUICK, systems: ['Serf'], rows: ['isolated'], limitMs: 2_000 })
     assert.match(String(tables[1].rows[0]['complete, s']), /^>\d/)

@@ -71,3 +71,15 @@ test('a report about a member that has returned is a false failure', () => {
   lists.record(0, 2, false, HEALED_AT + 2)
   assert.deepEqual(lists.takeFalseFailures(), { members: 1, reports: { Folkmoot: 1 }, lateReports: 0 })
 })
+
+test('a leave corrects an entry, and a report of it as a failure is counted separately', () => {
+  const { lists, members } = formed()
+  lists.leave(members[2], SPLIT_AT)
+  lists.observe(members.slice(0, 2))
+  lists.recordLeave(0, 2, SPLIT_AT + 1)
+  assert.equal(lists.wrongEntries, 1)
+  assert.equal(lists.failedLeavers.size, 0)
+  lists.record(1, 2, false, SPLIT_AT + 2)
+  assert.deepEqual([...lists.failedLeavers], [2])
+  assert.equal(lists.falselyFailedCount, 0)
+})

@@ -9,9 +9,10 @@ import (
 )
 
 // Create starts a member with the defaults of the LAN profile, and without a log.
-func Create(name, ip string, events chan<- serf.Event) (*serf.Serf, error) {
+func Create(name, ip string, tags map[string]string, events chan<- serf.Event) (*serf.Serf, error) {
 	config := serf.DefaultConfig()
 	config.NodeName = name
+	config.Tags = tags
 	config.EventCh = events
 	config.LogOutput = io.Discard
 	config.MemberlistConfig = memberlist.DefaultLANConfig()

@@ -4,6 +4,7 @@ package main
 
 import (
 	"bufio"
+	"encoding/json"
 	"fmt"
 	"log"
 	"os"
@@ -47,7 +48,7 @@ func write() {
 }
 
 func listen(name string, events <-chan serf.Event) {
-	kinds := map[serf.EventType]string{serf.EventMemberJoin: "alive", serf.EventMemberFailed: "failed"}
+	kinds := map[serf.EventType]string{serf.EventMemberJoin: "alive", serf.EventMemberFailed: "failed", serf.EventMemberLeave: "left"}
 	for event := range events {
 		switch event := event.(type) {
 		case serf.MemberEvent:
@@ -62,10 +63,14 @@ func listen(name string, events <-chan serf.Event) {
 	}
 }
 
-func start(name, ip string) *serf.Serf {
+func start(name, ip, tagsJSON string) *serf.Serf {
+	var tags map[string]string
+	if err := json.Unmarshal([]byte(tagsJSON), &tags); err != nil {
+		log.Fatal(err)
+	}
 	events := make(chan serf.Event, 1024)
 	go listen(name, events)
-	member, err := lan.Create(name, ip, events)
+	member, err := lan.Create(name, ip, tags, events)
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -80,6 +85,12 @@ func join(member *serf.Serf, name, address string) {
 	}
 }
 
+// A leave that times out shows in the lists of the other members.
+func leave(member *serf.Serf) {
+	member.Leave()
+	member.Shutdown()
+}
+
 func main() {
 	if len(os.Args) > 2 {
 		debug.SetGCPercent(packedGCPercent)
@@ -89,17 +100,25 @@ func main() {
 	go write()
 	members := map[string]*serf.Serf{}
 	for _, argument := range os.Args[1:] {
-		name, ip, _ := strings.Cut(argument, "@")
-		members[name] = start(name, ip)
+		parts := strings.Split(argument, "@")
+		members[parts[0]] = start(parts[0], parts[1], parts[2])
 	}
 	report("ready", "-", "-")
 	for orders := bufio.NewScanner(os.Stdin); orders.Scan(); {
 		words := strings.Fields(orders.Text())
-		order, name, argument := words[0], words[1], words[2]
-		if order == "join" {
-			go join(members[name], name, argument)
-		} else if err := members[name].UserEvent(argument, []byte(strings.Repeat("x", 32)), false); err != nil {
-			log.Fatal(err)
+		switch order, name := words[0], words[1]; order {
+		case "start":
+			members[name] = start(name, words[2], words[3])
+			report("started", name, "yes")
+		case "join":
+			go join(members[name], name, words[2])
+		case "leave":
+			go leave(members[name])
+			delete(members, name)
+		case "event":
+			if err := members[name].UserEvent(words[2], []byte(strings.Repeat("x", 32)), false); err != nil {
+				log.Fatal(err)
+			}
 		}
 	}
 }
