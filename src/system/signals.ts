@@ -4,7 +4,7 @@
  */
 import nodeCluster from 'node:cluster'
 import { constants } from 'node:os'
-import { type ClusterInternals, INTERNALS } from '../cluster/internals.ts'
+import { type ClusterInternals, INTERNALS, showClusterWarning } from '../cluster/internals.ts'
 import type { Drained, DrainOptions } from '../cluster/lifecycle.ts'
 import { messageOf } from '../util/error-text.ts'
 import { showWarning } from './event-loop.ts'
@@ -85,7 +85,7 @@ export function handleSignals(cluster: SignalledCluster, options: SignalOptions 
   const isWindows = process.platform === 'win32'
   const internals: ClusterInternals | undefined = Object(cluster)[INTERNALS]
   const warn = (message: string) =>
-    internals === undefined ? showWarning(message) : internals.warn(message, 'unusable')
+    internals === undefined ? showWarning(message) : showClusterWarning(internals, message)
   if (typeof cluster?.leave !== 'function')
     warn('handleSignals: the first argument must be a Cluster. Await the result of Cluster.create()')
   const settings = validateSignalOptions(options, warn)

@@ -47,14 +47,24 @@ export class LimitedLog {
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error'
 
+/** Marks a line that an application without a logger gets as a process warning after a grace period. */
+export type SeedProblem = 'unanswered' | 'failed'
+
 /**
- * Marks a line that an application without a logger gets as a process warning: at once if an option
- * or a call is `unusable` as it is, and after a grace period for the other two, which are about seeds.
+ * Marks a line that such an application gets at once. The value cannot change: other releases pass
+ * it, both from the processes of a shared member and from other copies of the package.
  */
-export type SeedProblem = 'unusable' | 'unanswered' | 'failed'
+export const SHOW_AT_ONCE = 'unusable'
+
+export type LogProblem = SeedProblem | typeof SHOW_AT_ONCE
 
 /** Logs a message for the operator without blocking. Never called per packet. */
-export type Log = (level: LogLevel, message: string, problem?: SeedProblem) => void
+export type Log = (level: LogLevel, message: string, problem?: LogProblem) => void
+
+/** For a problem that no error and no event reports. Without a logger, it is a process warning. */
+export function showWarning(actor: { readonly log: Log }, message: string): void {
+  actor.log('warn', message, SHOW_AT_ONCE)
+}
 
 const MAX_NAMED_PEERS = 256
 const NAMED_PEERS_TTL_MS = 3_600_000

@@ -11,6 +11,7 @@ import type { DispatchCommand, RestoredState } from '../../mail/commands.ts'
 import type { FileOutcome, ToDispatch } from '../../mail/mail.ts'
 import type { Settings } from '../../options/options.ts'
 import { withoutReservedTags, withStartingTag } from '../../options/reserved-tags.ts'
+import { showWarning } from '../../util/log-limiter.ts'
 import { encodeTags, MAX_TAGS_BYTES } from '../../wire/tags.ts'
 import type { DispatchContext } from '../context.ts'
 import type { Facades } from '../delivery/facades.ts'
@@ -144,7 +145,7 @@ export class MemberFiles implements TimedPart {
     const differences = hasOption ? tagDifferences(tags, option) : ''
     if (differences === '') return
     const where = `this member announces the tags of ${tagsFile}, not those of the option tags`
-    environment.log('warn', `${where}: ${differences}. setTags() changes them`, 'unusable')
+    showWarning(environment, `${where}: ${differences}. setTags() changes them`)
   }
 
   /** Replies once the detector and gossip have the keys, since the sockets are bound next. */

@@ -12,6 +12,7 @@ import type { GossipCommand } from '../../mail/commands.ts'
 import { unreachedError } from '../../mail/join-refusals.ts'
 import type { ResolvedAddress } from '../../mail/mail.ts'
 import type { Connection } from '../../mail/notices.ts'
+import { showWarning } from '../../util/log-limiter.ts'
 import type { Gauges } from '../../util/metric-names.ts'
 import { Throttle } from '../../util/rate-limits.ts'
 import type { Claim } from '../../wire/messages/claim.ts'
@@ -224,8 +225,7 @@ class FirstJoinReport {
   /** Retries cannot help with these seeds, so each reason is logged once. */
   warnOfUnusable({ unusable }: UndialedSeeds): void {
     for (const [seed, reason] of unusable) {
-      if (!this.#warned.has(reason))
-        this.#context.log('warn', `seeds: cannot use ${seed}: ${reason}`, 'unusable')
+      if (!this.#warned.has(reason)) showWarning(this.#context, `seeds: cannot use ${seed}: ${reason}`)
       this.#warned.add(reason)
     }
   }

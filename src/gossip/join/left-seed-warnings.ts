@@ -3,8 +3,10 @@
  * not identify a cluster, so that rule can err in both directions, and nothing else would show it:
  * a host that has moved to another cluster merges the two, and a renamed seed stays apart.
  */
+
 import type { ResolvedAddress } from '../../mail/mail.ts'
 import { textOf } from '../../util/bytes.ts'
+import { showWarning } from '../../util/log-limiter.ts'
 import { formatAddress } from '../../wire/address.ts'
 import type { GossipContext } from '../context.ts'
 import type { Findings } from '../streams/exchange.ts'
@@ -38,7 +40,8 @@ export class LeftSeedWarnings {
     if (findings.peerEntry?.state !== 'absent') return
     const stranger = findings.newNames?.find((other) => other !== textOf(name))
     if (stranger === undefined) return
-    this.#warn(
+    showWarning(
+      this.#context,
       `${subject} had left as "${textOf(name)}", and has returned with members that were unknown here, ` +
         `such as "${stranger}". If they belong to another cluster, the two clusters have now merged. ` +
         'Give each cluster its own label to keep them apart',
@@ -55,15 +58,12 @@ export class LeftSeedWarnings {
       pings.count >= MIN_UNANSWERED_PINGS && clock.now - pings.since >= settings.rejoin.maxInterval
     if (!isLasting || pings.hasWarned) return
     pings.hasWarned = true
-    this.#warn(
+    showWarning(
+      this.#context,
       `${subject} has left, and its address accepts connections but no longer responds to the name ` +
         `"${textOf(name)}". A member with another name is not joined there. If it belongs to this cluster, ` +
         'give it the old nodeName, or add a running member to its seeds. Otherwise remove the address ' +
         'from seeds, and give each cluster its own label',
     )
-  }
-
-  #warn(message: string): void {
-    this.#context.log('warn', message, 'unusable')
   }
 }

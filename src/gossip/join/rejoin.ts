@@ -17,6 +17,7 @@ import type { Self } from '../../mail/mail.ts'
 import type { Connection } from '../../mail/notices.ts'
 import { withJitter } from '../../util/backoff.ts'
 import { BoundedMap, BoundedSet } from '../../util/bounded-map.ts'
+import { showWarning } from '../../util/log-limiter.ts'
 import type { GossipContext } from '../context.ts'
 import type { LeftAddresses } from '../membership/left-addresses.ts'
 import type { OldEvents } from '../streams/exchange.ts'
@@ -238,11 +239,10 @@ export class Rejoin {
   /** Members that restart with other addresses do not find each other, and nothing else shows that. */
   #warnOfSnapshot(): void {
     this.#snapshotWarningAt = Number.POSITIVE_INFINITY
-    this.#context.log(
-      'warn',
+    showWarning(
+      this.#context,
       'cannot rejoin from the snapshot: no member responds at the address that it had. If the addresses ' +
         'have changed, list a running member in the option seeds (for an agent: -retry-join)',
-      'unusable',
     )
   }
 

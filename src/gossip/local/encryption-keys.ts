@@ -5,7 +5,9 @@
  *     dispatch -- keyring 7 --> gossip -- keyring 7 --> detector
  *     dispatch <- keyring-set 7 -- gossip <- keyring-set 7 -- detector
  */
+
 import type { ToGossip } from '../../mail/mail.ts'
+import { showWarning } from '../../util/log-limiter.ts'
 import { isLoopback, scopeOf } from '../../wire/networks.ts'
 import type { GossipContext } from '../context.ts'
 import type { GossipEnvironment } from '../environment.ts'
@@ -44,18 +46,18 @@ export class EncryptionKeys {
     const { self, settings } = this.#context
     if (isLoopback(settings.bindIp)) return
     if (scopeOf(self.ip) === 'public') this.warnIfPublic()
-    else this.#warn(`bound to ${settings.bindIp}`)
+    else if (this.size === 0) this.#context.log('warn', unencryptedWarning(`bound to ${settings.bindIp}`))
   }
 
   /** Warns if the advertised address is public and there are no keys. */
   warnIfPublic(): void {
     const { ip } = this.#context.self
-    if (scopeOf(ip) === 'public') this.#warn(`reached at the public address ${ip}`, 'unusable')
+    if (scopeOf(ip) === 'public' && this.size === 0)
+      showWarning(this.#context, unencryptedWarning(`reached at the public address ${ip}`))
   }
+}
 
-  #warn(where: string, problem?: 'unusable'): void {
-    if (this.size > 0) return
-    const what = 'anyone who can reach its ports can impersonate any member'
-    this.#context.log('warn', `${where} without encryption keys: ${what} (see encryptionKeys)`, problem)
-  }
+function unencryptedWarning(where: string): string {
+  const what = 'anyone who can reach its ports can impersonate any member'
+  return `${where} without encryption keys: ${what} (see encryptionKeys)`
 }
