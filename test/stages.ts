@@ -1,10 +1,11 @@
 /** The stages of the test suite. A file belongs to the first stage that names the start of its path. */
 
 export const STAGES = {
-  /** Needs Node.js alone, like `quick`, but would almost double its time. */
+  /** Needs Node.js alone, like `quick`, but would double its time. */
   slow: [
     'cluster/lifecycle/drain-and-signals.test',
     'docs/examples.test',
+    'simulator/campaign/campaign.test',
     'unit/architecture.test',
     'unit/gossip/events/uncounted-losses.test',
     'unit/gossip/push-pull/push-pull.parts.test',
@@ -32,7 +33,6 @@ export const STAGES = {
     'cli/transcripts.test',
     'share/attach.test',
     'simulator/api.test',
-    'simulator/campaign/campaign.test',
     'simulator/go-tests/',
     'simulator/membership/healthy-members.test',
     'simulator/protocol.test',
