@@ -12,7 +12,7 @@
  */
 import { InvalidArgument } from '../../errors/errors.ts'
 import { StoreRefused, StoreUnavailable } from '../../errors/stores.ts'
-import type { Changes, Holding, Lock } from '../lead/lock.ts'
+import type { Changes, Holding, Lock, Queueing } from '../lead/lock.ts'
 import {
   type AskStore,
   fromBase64,
@@ -23,7 +23,8 @@ import {
   toBase64,
   valueAt,
 } from '../lead/requests.ts'
-import { type LockWatch, pathOfKey } from './lock-watch.ts'
+import { lockStateIn, readKey } from './key-reads.ts'
+import type { LockWatch } from './lock-watch.ts'
 
 /** The longest lock delay that Consul allows (`MaxLockDelay`). */
 const MAX_LOCK_DELAY_MS = 60_000
@@ -83,24 +84,28 @@ export class ConsulLock implements Lock {
     this.#holder = toBase64(options.holder)
   }
 
-  async open(): Promise<string> {
+  async open(queueing?: Queueing): Promise<string> {
     const { node, sharedNode } = this.#options
-    if (node !== undefined) return this.#createSession(node, ['serfHealth'])
-    if (sharedNode === undefined) return this.#createSession(undefined, [])
+    if (node !== undefined) return this.#createSession(node, ['serfHealth'], queueing)
+    if (sharedNode === undefined) return this.#createSession(undefined, [], queueing)
     try {
       const registration = { Node: SHARED_NODE, SkipNodeUpdate: true }
-      await this.#put('/v1/catalog/register', registration, ({ body }) => body === true)
-      return await this.#createSession(SHARED_NODE, [])
+      await this.#put('/v1/catalog/register', registration, ({ body }) => body === true, queueing)
+      return await this.#createSession(SHARED_NODE, [], queueing)
     } catch (error) {
       if (!(error instanceof StoreRefused)) throw error
-      const session = await this.#createSession(undefined, [])
+      const session = await this.#createSession(undefined, [], queueing)
       sharedNode.onRefusal(error)
       return session
     }
   }
 
   /** Consul ends the session when one of the node's `checks` fails. */
-  async #createSession(node: string | undefined, checks: readonly string[]): Promise<string> {
+  async #createSession(
+    node: string | undefined,
+    checks: readonly string[],
+    queueing?: Queueing,
+  ): Promise<string> {
     const session = {
       Name: `lead ${this.name}`,
       TTL: `${this.#options.ttl}ms`,
@@ -109,22 +114,32 @@ export class ConsulLock implements Lock {
       Node: node,
       NodeChecks: checks,
     }
-    const answer = await this.#put('/v1/session/create', session, ({ body }) => textAt(body, 'ID') !== '')
+    const answer = await this.#put(
+      '/v1/session/create',
+      session,
+      ({ body }) => textAt(body, 'ID') !== '',
+      queueing,
+    )
     return textAt(answer.body, 'ID')
   }
 
-  async renew(session: string): Promise<'renewed' | 'ended'> {
-    const { status } = await this.#put(`/v1/session/renew/${session}`, undefined, ({ status, body }) =>
-      status === 200 ? textAt(body, 0, 'ID') === session : String(body).includes(session),
+  async renew(session: string, queueing?: Queueing): Promise<'renewed' | 'ended'> {
+    const { status } = await this.#put(
+      `/v1/session/renew/${session}`,
+      undefined,
+      ({ status, body }) =>
+        status === 200 ? textAt(body, 0, 'ID') === session : String(body).includes(session),
+      queueing,
     )
     return status === 200 ? 'renewed' : 'ended'
   }
 
   async take(session: string): Promise<Holding | 'held' | 'later'> {
-    const { status, body } = await this.#transact([
+    const operations = [
       { Verb: 'lock', Key: this.#key, Value: this.#holder, Session: session },
       { Verb: 'set', Key: this.#writesKey, Value: toBase64(session) },
-    ])
+    ]
+    const { status, body } = await this.#transact(operations, { kind: 'take' })
     if (status === 200) return { session, token: indexIn(body, 0), version: indexIn(body, 1) }
     return textAt(body, 'Errors', 0, 'What').includes('lock delay') ? 'later' : 'held'
   }
@@ -146,7 +161,8 @@ export class ConsulLock implements Lock {
       ),
     ])
     if (status === 200) return { ...holding, version: indexIn(body, 1) }
-    const entry = valueAt((await this.#get(this.#writesKey, '?consistent')).body, 0)
+    const read = { parameters: ['consistent'], timeout: this.ttl / 3 }
+    const entry = valueAt((await readKey(this.#ask, this.#writesKey, read)).body, 0)
     const isWritten = fromBase64(textAt(entry, 'Value')) === session && integerAt(entry, 'Flags') === version
     return isWritten ? { ...holding, version: integerAt(entry, 'ModifyIndex') } : 'over'
   }
@@ -158,29 +174,26 @@ export class ConsulLock implements Lock {
   }
 
   async whenFree(signal: AbortSignal): Promise<void> {
-    const { body } = await this.#get(this.#key)
-    if (textAt(body, 0, 'Session') !== '') await this.#options.watch.whenFree(this.#key, signal)
+    const read = { parameters: [], timeout: this.ttl / 3, signal }
+    const state = lockStateIn(await readKey(this.#ask, this.#key, read))
+    if (state.session !== '') await this.#options.watch.whenFree(this.#key, state, signal)
   }
 
-  #get(key: string, query = ''): Promise<StoreAnswer> {
-    return this.#ask({
-      method: 'GET',
-      path: `${pathOfKey(key)}${query}`,
-      timeout: this.ttl / 3,
-      // A 404 counts only with `X-Consul-Index`, which shows that it came from Consul and not from a proxy.
-      isAnswer: ({ status, body, index }) => (status === 200 ? textAt(body, 0, 'Key') === key : index > 0),
-    })
+  #put(
+    path: string,
+    body: unknown,
+    isAnswer: (answer: StoreAnswer) => boolean,
+    queueing?: Queueing,
+  ): Promise<StoreAnswer> {
+    return this.#ask({ method: 'PUT', path, body, timeout: this.ttl / 3, isAnswer, queueing })
   }
 
-  #put(path: string, body: unknown, isAnswer: (answer: StoreAnswer) => boolean): Promise<StoreAnswer> {
-    return this.#ask({ method: 'PUT', path, body, timeout: this.ttl / 3, isAnswer })
-  }
-
-  #transact(operations: readonly object[]): Promise<StoreAnswer> {
+  #transact(operations: readonly object[], queueing?: Queueing): Promise<StoreAnswer> {
     return this.#put(
       '/v1/txn',
       operations.map((KV) => ({ KV })),
       isOfTransaction,
+      queueing,
     )
   }
 }

@@ -11,14 +11,16 @@ import type { ClusterOptions, Logger } from '../../options/options.ts'
 import { assertKnownOptions } from '../../options/validation.ts'
 import { messageOf } from '../../util/error-text.ts'
 import { type Credentials, withCredentials } from '../lead/credentials.ts'
-import { type Certificates, HttpClient } from '../lead/http-client.ts'
+import { HttpClient } from '../lead/http-client.ts'
 import type { Authorization } from '../lead/requests.ts'
 import { storeLogger } from '../lead/store-log.ts'
+import type { Certificates } from '../lead/tls-option.ts'
 import { CONSUL } from './answers.ts'
 import type { ConsulService } from './catalog.ts'
 import { ConsulNode } from './consul-node.ts'
 import { type ConsulPoolOptions, consulPoolOptions } from './consul-pool.ts'
 import { type ConsulAccess, consulAccess } from './environment.ts'
+import { CONSUL_LIMITS, MAX_IDLE_CONNECTIONS } from './limits.ts'
 
 export {
   type EndpointOutcome,
@@ -27,10 +29,10 @@ export {
   StoreUnavailable,
   TermOver,
 } from '../../errors/stores.ts'
-export type { Certificates } from '../lead/http-client.ts'
 export type { LeadOptions } from '../lead/lead.ts'
 export type { Leading } from '../lead/leading.ts'
 export type { Term } from '../lead/term.ts'
+export type { Certificates } from '../lead/tls-option.ts'
 export type { ConsulService, ServiceStatus } from './catalog.ts'
 export type { ConsulEvent } from './consul-events.ts'
 export type { ConsulNode } from './consul-node.ts'
@@ -68,9 +70,6 @@ export interface ConsulOptions {
   logger?: Logger | undefined
 }
 
-/** A Consul agent accepts 200 connections from all processes of a host together. */
-const CONNECTION_LIMITS = { maxRequestsInFlight: 16, maxIdleConnections: 4 }
-
 /**
  * Returns options for `Cluster.create()` that make the member a node of a Consul datacenter. The
  * tags that Consul reads cannot be changed later.
@@ -102,7 +101,8 @@ export function consul(cluster: Cluster, options: ConsulOptions = {}): ConsulNod
     example: 'http://10.0.0.10:8500',
     tls: options.tls ?? certificatesOf(access),
     serverName: access.serverName || undefined,
-    ...CONNECTION_LIMITS,
+    limits: CONSUL_LIMITS,
+    maxIdleConnections: MAX_IDLE_CONNECTIONS,
     logger,
   })
   return new ConsulNode({

@@ -2,15 +2,16 @@
 import { StoreRefused, StoreUnavailable } from '../../errors/stores.ts'
 import type { Logger } from '../../options/options.ts'
 import { NO_CREDENTIALS, withCredentials } from '../lead/credentials.ts'
-import { type Certificates, HttpClient } from '../lead/http-client.ts'
+import { HttpClient } from '../lead/http-client.ts'
+import type { RequestLimits } from '../lead/request-slots.ts'
 import { type AskStore, textAt } from '../lead/requests.ts'
+import type { Certificates } from '../lead/tls-option.ts'
 import { ETCD } from './answers.ts'
-import { EtcdCredentials, type EtcdUser } from './etcd-user.ts'
+import { EtcdCredentials, type Logins } from './etcd-user.ts'
 
 export interface EtcdClientOptions {
   readonly urls: readonly string[]
-  /** Called for each new token. */
-  readonly user: (() => EtcdUser) | undefined
+  readonly logins: Logins | undefined
   readonly tls: Certificates | undefined
   readonly logger: Logger | undefined
 }
@@ -18,7 +19,12 @@ export interface EtcdClientOptions {
 const EXAMPLE_URL = 'http://10.0.0.10:2379'
 const REQUEST_TIMEOUT_MS = 5_000
 /** Without a limit, a failover opens a connection for each name, and a busy host times out on all of them. */
-const MAX_REQUESTS_IN_FLIGHT = 32
+export const ETCD_LIMITS: RequestLimits = {
+  slots: 32,
+  slowTimeoutFraction: 1 / 64,
+  maxRenewals: 512,
+  maxOtherRequests: 256,
+}
 const NO_GATEWAY_MESSAGE =
   'it has no JSON interface at /v3. Set enable-grpc-gateway: true in its configuration file'
 
@@ -26,18 +32,18 @@ export class EtcdClient {
   readonly #client: HttpClient
   readonly #ask: AskStore
 
-  constructor({ urls, user, tls, logger }: EtcdClientOptions) {
+  constructor({ urls, logins, tls, logger }: EtcdClientOptions) {
     this.#client = new HttpClient({
       rules: ETCD,
       urls: urls.flatMap((url) => addressesIn(url, tls === undefined ? 'http' : 'https')),
       example: EXAMPLE_URL,
-      maxRequestsInFlight: MAX_REQUESTS_IN_FLIGHT,
-      maxIdleConnections: MAX_REQUESTS_IN_FLIGHT,
+      limits: ETCD_LIMITS,
+      maxIdleConnections: ETCD_LIMITS.slots,
       tls,
       logger,
     })
     const { ask } = this.#client
-    const credentials = user === undefined ? NO_CREDENTIALS : new EtcdCredentials(ask, user)
+    const credentials = logins === undefined ? NO_CREDENTIALS : new EtcdCredentials(ask, logins)
     this.#ask = withCredentials(ETCD.store, ask, credentials)
   }
 

@@ -8,12 +8,13 @@
  * Each write checks both, so etcd rejects writes of former terms, and a delayed write that was
  * overtaken.
  */
-import type { Changes, Holding, Lock } from '../lead/lock.ts'
+import type { Changes, Holding, Lock, Queueing } from '../lead/lock.ts'
 import {
   type AskStore,
   integerAt,
   listAt,
   type StoreAnswer,
+  type StoreRequest,
   textAt,
   toBase64,
   valueAt,
@@ -51,26 +52,34 @@ export class EtcdLock implements Lock {
     this.ttl = ttl
   }
 
-  async open(): Promise<string> {
+  async open(queueing?: Queueing): Promise<string> {
     // Leases last whole seconds. A longer one is harmless, since this process ends its term by its
     // own clock.
     const request = { TTL: Math.ceil(this.ttl / 1_000) }
-    const { body } = await this.#call('lease/grant', request, ({ body }) => textAt(body, 'ID') !== '')
+    const { body } = await this.#call('lease/grant', request, {
+      queueing,
+      isAnswer: ({ body }) => textAt(body, 'ID') !== '',
+    })
     return textAt(body, 'ID')
   }
 
-  async renew(session: string): Promise<'renewed' | 'ended'> {
-    const { body } = await this.#call('lease/keepalive', { ID: session }, isOfLease(session))
+  async renew(session: string, queueing?: Queueing): Promise<'renewed' | 'ended'> {
+    const { body } = await this.#call(
+      'lease/keepalive',
+      { ID: session },
+      { queueing, isAnswer: isOfLease(session) },
+    )
     return integerAt(body, 'result', 'TTL') > 0n ? 'renewed' : 'ended'
   }
 
   async take(session: string): Promise<Holding | 'held'> {
     const key = this.#key
-    const { status, body } = await this.#call('kv/txn', {
+    const transaction = {
       compare: [{ key, target: 'CREATE', createRevision: '0' }],
       success: [{ requestPut: { key, value: this.#holder, lease: session } }],
       failure: [{ requestRange: { key } }],
-    })
+    }
+    const { status, body } = await this.#call('kv/txn', transaction, { queueing: { kind: 'take' } })
     // The lease may have expired in the meantime.
     if (status !== 200) return 'held'
     if (valueAt(body, 'succeeded') === true)
@@ -116,7 +125,7 @@ export class EtcdLock implements Lock {
 
   async whenFree(signal: AbortSignal): Promise<void> {
     for (;;) {
-      const { body } = await this.#call('kv/range', { key: this.#key })
+      const { body } = await this.#call('kv/range', { key: this.#key }, { signal })
       if (listAt(body, 'kvs').length === 0) return
       const change = await this.#watchDeletion(integerAt(body, 'header', 'revision') + 1n, signal)
       if (change.body !== undefined) return
@@ -137,12 +146,8 @@ export class EtcdLock implements Lock {
     })
   }
 
-  #call(
-    path: string,
-    body: unknown,
-    isAnswer: (answer: StoreAnswer) => boolean = isOfEtcd,
-  ): Promise<StoreAnswer> {
-    return this.#ask({ path: `/v3/${path}`, body, timeout: this.ttl / 3, isAnswer })
+  #call(path: string, body: unknown, options?: Partial<StoreRequest>): Promise<StoreAnswer> {
+    return this.#ask({ path: `/v3/${path}`, body, timeout: this.ttl / 3, isAnswer: isOfEtcd, ...options })
   }
 }
 

@@ -11,22 +11,26 @@ export interface EtcdUser {
   password: string
 }
 
+/** Returns what to log in with, and perhaps an alternative. It receives the login that etcd accepted last. */
+export type Logins = (accepted?: EtcdUser) => readonly [first: EtcdUser, alternative?: EtcdUser]
+
 const AUTHENTICATE_PATH = '/v3/auth/authenticate'
 const REQUEST_TIMEOUT_MS = 5_000
 
 export class EtcdCredentials implements Credentials {
   readonly #ask: AskStore
-  readonly #user: () => EtcdUser
+  readonly #logins: Logins
+  #accepted: EtcdUser | undefined
   #token: Promise<Authorization> | undefined
 
-  /** `user` is called for each new token, since passwords change. */
-  constructor(ask: AskStore, user: () => EtcdUser) {
+  /** `logins` is called for each new token, since passwords change. */
+  constructor(ask: AskStore, logins: Logins) {
     this.#ask = ask
-    this.#user = user
+    this.#logins = logins
   }
 
   obtain(): Promise<Authorization> {
-    this.#token ??= this.#authenticate(this.#user()).catch((error) => {
+    this.#token ??= this.#logIn().catch((error) => {
       this.#token = undefined
       throw error
     })
@@ -39,6 +43,16 @@ export class EtcdCredentials implements Credentials {
     return this.obtain()
   }
 
+  async #logIn(): Promise<Authorization> {
+    const [first, alternative] = this.#logins(this.#accepted)
+    try {
+      return await this.#authenticate(first)
+    } catch (error) {
+      if (!(error instanceof StoreRefused) || alternative === undefined) throw error
+      return this.#authenticate(alternative)
+    }
+  }
+
   async #authenticate({ name, password }: EtcdUser): Promise<Authorization> {
     try {
       const { status, body } = await this.#ask({
@@ -46,8 +60,11 @@ export class EtcdCredentials implements Credentials {
         body: { name, password },
         secret: password,
         timeout: REQUEST_TIMEOUT_MS,
+        // Renewals wait for the token.
+        queueing: { kind: 'renewal' },
         isAnswer: ({ status, body }) => status !== 200 || textAt(body, 'token') !== '',
       })
+      this.#accepted = { name, password }
       // etcd issues no token if authentication is disabled.
       return status === 200 ? { authorization: textAt(body, 'token') } : {}
     } catch (error) {

@@ -1,14 +1,14 @@
 /**
  * `folkmoot/etcd`: members that find each other through etcd, and work that only one process does.
  */
-import { InvalidOption } from '../../errors/errors.ts'
 import type { Logger } from '../../options/options.ts'
 import { assertKnownOptions } from '../../options/validation.ts'
-import type { Certificates } from '../lead/http-client.ts'
 import { storeLogger } from '../lead/store-log.ts'
+import type { Certificates } from '../lead/tls-option.ts'
 import { EtcdClient } from './etcd-client.ts'
 import { Etcd } from './etcd-store.ts'
 import type { EtcdUser } from './etcd-user.ts'
+import { loginsOf } from './user-option.ts'
 
 export {
   type EndpointOutcome,
@@ -16,10 +16,10 @@ export {
   StoreUnavailable,
   TermOver,
 } from '../../errors/stores.ts'
-export type { Certificates } from '../lead/http-client.ts'
 export type { LeadOptions } from '../lead/lead.ts'
 export type { Leading } from '../lead/leading.ts'
 export type { Term } from '../lead/term.ts'
+export type { Certificates } from '../lead/tls-option.ts'
 export type { Etcd } from './etcd-store.ts'
 export type { EtcdUser } from './etcd-user.ts'
 
@@ -42,18 +42,9 @@ const DEFAULT_URL = 'http://127.0.0.1:2379'
 /** Connects this process to etcd over HTTP. Throws InvalidArgument and InvalidOption. */
 export function etcd(options: EtcdOptions = {}): Etcd {
   assertKnownOptions('etcd', options, ['url', 'user', 'tls', 'logger'])
-  const { url = DEFAULT_URL } = options
-  const user = typeof options.user === 'object' ? validateUser(options.user) : options.user
+  const { url = DEFAULT_URL, user } = options
+  const logins = user === undefined ? undefined : loginsOf(user)
   const logger = storeLogger(options.logger)
-  const currentUser =
-    user === undefined ? undefined : () => validateUser(typeof user === 'function' ? user() : user)
-  if (typeof user !== 'function') currentUser?.()
   const urls = typeof url === 'string' ? [url] : url
-  return new Etcd(new EtcdClient({ urls, user: currentUser, tls: options.tls, logger }), logger)
-}
-
-function validateUser(user: EtcdUser): EtcdUser {
-  if (typeof user?.name === 'string' && typeof user.password === 'string')
-    return { name: user.name, password: user.password }
-  throw new InvalidOption('user', '(not shown)', 'a name and a password')
+  return new Etcd(new EtcdClient({ urls, logins, tls: options.tls, logger }), logger)
 }

@@ -24,6 +24,7 @@ import {
   integerAt,
   listAt,
   type StoreAnswer,
+  type StoreRequest,
   textAt,
   toBase64,
 } from '../lead/requests.ts'
@@ -150,7 +151,11 @@ export class Meeting {
     const names = [...member.alive().values()].sort()
     if (names.indexOf(member.name) >= MAX_REGISTERED_MEMBERS) return this.#withdraw()
     if (this.#lease !== '' && this.#written === member.address()) {
-      const { body } = await this.#call('lease/keepalive', { ID: this.#lease }, isOfLease(this.#lease))
+      const { body } = await this.#call(
+        'lease/keepalive',
+        { ID: this.#lease },
+        { isAnswer: isOfLease(this.#lease), queueing: { kind: 'renewal' } },
+      )
       if (integerAt(body, 'result', 'TTL') > 0n) return
     }
     await this.#withdraw()
@@ -187,12 +192,14 @@ export class Meeting {
     return (await readAddresses(ask, clusterName)).filter((address) => address !== own)
   }
 
-  #call(
-    path: string,
-    body: unknown,
-    isAnswer: (answer: StoreAnswer) => boolean = isOfEtcd,
-  ): Promise<StoreAnswer> {
-    return this.#options.ask({ path: `/v3/${path}`, body, timeout: REQUEST_TIMEOUT_MS, isAnswer })
+  #call(path: string, body: unknown, options?: Partial<StoreRequest>): Promise<StoreAnswer> {
+    return this.#options.ask({
+      path: `/v3/${path}`,
+      body,
+      timeout: REQUEST_TIMEOUT_MS,
+      isAnswer: isOfEtcd,
+      ...options,
+    })
   }
 }
 

@@ -1,6 +1,6 @@
 /** The clock of leaders, and their timers. */
 import { uptime } from 'node:os'
-import { performance, sleep } from '../../system/timers.ts'
+import { clearTimeout, performance, setTimeout, sleep } from '../../system/timers.ts'
 import type { Clock } from './lock.ts'
 
 /** Some systems report their uptime in whole seconds. */
@@ -18,6 +18,16 @@ function now(): number {
   const behind = uptime() * 1_000 - running - first
   if (behind - slept > UPTIME_TOLERANCE_MS) slept = behind
   return running + slept
+}
+
+/** The timers of single requests. Most are cancelled, which costs less here than with a signal. */
+export const TIMERS = {
+  now: (): number => performance.now(),
+  /** Returns a function that cancels the timer. */
+  start(milliseconds: number, run: () => void): () => void {
+    const timer = setTimeout(run, milliseconds)
+    return () => clearTimeout(timer)
+  },
 }
 
 /** For background work: its timers do not keep the process alive. */

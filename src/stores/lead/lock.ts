@@ -18,6 +18,18 @@ export interface Holding {
   readonly version: bigint
 }
 
+/** `renewal` keeps a term alive, `candidate` prepares a session, and `take` uses that session. */
+export type RequestKind = 'renewal' | 'take' | 'candidate' | 'other'
+
+/** How a request waits in this process's own queue. */
+export interface Queueing {
+  readonly kind: RequestKind
+  /** Takes the request out of the queue. A request that has been sent continues. */
+  readonly signal?: AbortSignal
+  /** Called just before the request is sent, so that its time in the queue does not shorten a term. */
+  onSent?(): void
+}
+
 /**
  * Calls reject with StoreUnavailable if the outcome is unknown, and with StoreRefused. All are
  * idempotent: a call whose response was lost does not take effect twice.
@@ -30,10 +42,13 @@ export interface Lock {
    */
   readonly ttl: number
   /** Starts a session. The store ends it when it is not renewed. */
-  open(): Promise<string>
-  renew(session: string): Promise<'renewed' | 'ended'>
-  /** Returns `later` if the lock is free, but the store's lock delay has not passed. */
-  take(session: string): Promise<Holding | 'held' | 'later'>
+  open(queueing?: Queueing): Promise<string>
+  renew(session: string, queueing?: Queueing): Promise<'renewed' | 'ended'>
+  /**
+   * Returns `later` if the lock is free, but the store's lock delay has not passed. If the `ttl` only
+   * begins with this request, as in PostgreSQL, `onTtlStart` is called just before it is sent.
+   */
+  take(session: string, onTtlStart?: () => void): Promise<Holding | 'held' | 'later'>
   /** Writes only if the lock still matches `holding`. Returns `over` if the session has lost it. */
   write(holding: Holding, changes: Changes): Promise<Holding | 'over'>
   /** Releases the lock if the session holds it, and ends the session. */

@@ -1,51 +1,171 @@
 /**
- * Limits the requests that are in flight, and so the connections to a store. The timeout of a request
- * starts when it gets its slot, so a burst is slow but does not fail.
+ * Decides when each request to a store is sent, and so limits the connections. The timeout of a
+ * request starts when it is sent, so a burst is slow but does not fail.
+ *
+ * A request needs one of a few slots. While the store responds slowly, a request that only waits for
+ * its response passes its slot on. A slow store therefore gets more connections, of which only a few
+ * are opening at any time. A fast store needs no more, and a silent one gets no more.
  */
 import { StoreUnavailable } from '../../errors/stores.ts'
-import { performance } from '../../system/timers.ts'
+import { onAbort } from '../../util/abort-signals.ts'
+import { TIMERS } from './clock.ts'
+import type { RequestKind } from './lock.ts'
+import type { StoreRequest } from './requests.ts'
+
+export interface RequestLimits {
+  readonly slots: number
+  /** A response is slow after this fraction of its request's timeout. */
+  readonly slowTimeoutFraction: number
+  /** The requests in flight, with or without a slot. */
+  readonly maxRenewals: number
+  readonly maxOtherRequests: number
+}
+
+/** Each kind gets this many slots even if the other kinds have taken all. */
+const RESERVED_SLOTS = 2
+/** No candidate starts while a renewal has waited for this fraction of its timeout. */
+const LATE_RENEWAL_TIMEOUT_FRACTION = 1 / 3
+/** After a slow response, the store counts as slow for this many timeouts. That includes the next renewal. */
+const SLOW_PERIOD_TIMEOUTS = 2
+
+interface Entry {
+  readonly kind: RequestKind
+  readonly timeoutMs: number
+  readonly queuedAt: number
+  /** From when its response is slow. Infinite until the request was written to a connection. */
+  slowAt: number
+}
 
 interface Waiter {
-  readonly overdueAt: number
   resolve(): void
   reject(error: unknown): void
 }
 
 export class RequestSlots {
+  readonly #limits: RequestLimits
+  readonly #onOverload: () => void
   /** At most a renewal and a write for each `lead()` call, and a few others. */
-  readonly #waiting = new Set<Waiter>()
-  #freeSlots: number
+  readonly #waiting: Record<RequestKind, Map<Entry, Waiter>> = {
+    renewal: new Map(),
+    take: new Map(),
+    candidate: new Map(),
+    other: new Map(),
+  }
+  readonly #inFlight: Record<RequestKind, number> = { renewal: 0, take: 0, candidate: 0, other: 0 }
+  readonly #slotHolders = new Set<Entry>()
+  #slowUntil = Number.NEGATIVE_INFINITY
+  #cancelTimer: (() => void) | undefined
 
-  constructor(count: number) {
-    this.#freeSlots = count
+  /** `onOverload` is called when the store responds, but a request has waited here for its whole timeout. */
+  constructor(limits: RequestLimits, onOverload: () => void) {
+    this.#limits = limits
+    this.#onOverload = onOverload
   }
 
-  /** Calls `send` when a slot is free. During an outage, it rejects after about `timeoutMs` instead. */
-  async run<Value>(timeoutMs: number, send: () => Promise<Value>): Promise<Value> {
-    if (this.#freeSlots > 0) this.#freeSlots -= 1
-    else {
-      const overdueAt = performance.now() + timeoutMs
-      await new Promise<void>((resolve, reject) => this.#waiting.add({ overdueAt, resolve, reject }))
-    }
+  /**
+   * Calls `send` when the request may start. During an outage, it rejects after about the request's
+   * timeout instead. `send` calls `onWritten` when a connection has taken the whole request.
+   */
+  async run<Value>(request: StoreRequest, send: (onWritten: () => void) => Promise<Value>): Promise<Value> {
+    const { timeout: timeoutMs, queueing } = request
+    const kind = queueing?.kind ?? 'other'
+    const entry: Entry = { kind, timeoutMs, queuedAt: TIMERS.now(), slowAt: Number.POSITIVE_INFINITY }
+    await this.#waitForSlot(entry, queueing?.signal ?? request.signal)
     try {
-      return await send()
+      queueing?.onSent?.()
+      const value = await send(() => {
+        entry.slowAt = TIMERS.now() + timeoutMs * this.#limits.slowTimeoutFraction
+        this.#startWaiting()
+      })
+      this.#onResponse(entry)
+      return value
     } catch (error) {
       if (error instanceof StoreUnavailable) this.#rejectOverdue(error)
       throw error
     } finally {
-      this.#release()
+      this.#slotHolders.delete(entry)
+      this.#inFlight[kind] -= 1
+      this.#startWaiting()
     }
   }
 
-  #release(): void {
-    const [next] = this.#waiting
-    if (this.#waiting.delete(next)) next.resolve()
-    else this.#freeSlots += 1
+  async #waitForSlot(entry: Entry, signal: AbortSignal | undefined): Promise<void> {
+    signal?.throwIfAborted()
+    const started = new Promise<void>((resolve, reject) => {
+      this.#waiting[entry.kind].set(entry, { resolve, reject })
+    })
+    const cancel = signal && onAbort(signal, () => this.#dequeue(entry)?.reject(signal.reason))
+    this.#startWaiting()
+    await started.finally(cancel)
+  }
+
+  #dequeue(entry: Entry): Waiter | undefined {
+    const queue = this.#waiting[entry.kind]
+    const waiter = queue.get(entry)
+    queue.delete(entry)
+    return waiter
+  }
+
+  #startWaiting(): void {
+    const now = TIMERS.now()
+    const isSlow = now < this.#slowUntil
+    if (isSlow)
+      for (const entry of this.#slotHolders) if (entry.slowAt <= now) this.#slotHolders.delete(entry)
+    for (let entry = this.#next(); entry !== undefined; entry = this.#next()) {
+      this.#slotHolders.add(entry)
+      this.#inFlight[entry.kind] += 1
+      this.#dequeue(entry)?.resolve()
+    }
+    this.#cancelTimer?.()
+    if (!isSlow) return
+    const freeAt = Math.min(...Array.from(this.#slotHolders, ({ slowAt }) => slowAt))
+    if (Number.isFinite(freeAt)) this.#cancelTimer = TIMERS.start(freeAt - now, () => this.#startWaiting())
+  }
+
+  #next(): Entry | undefined {
+    return this.#firstOfEachKind().find(({ kind }) => this.#mayStart(kind))
+  }
+
+  /** In the order of precedence. Candidates and other requests share the remaining slots equally. */
+  #firstOfEachKind(): Entry[] {
+    const { renewal, take, candidate, other } = this.#waiting
+    const rest = this.#inFlight.candidate < this.#inFlight.other ? [candidate, other] : [other, candidate]
+    return [renewal, take, ...rest].flatMap((queue) => queue.keys().next().value ?? [])
+  }
+
+  #mayStart(kind: RequestKind): boolean {
+    const { maxRenewals, maxOtherRequests } = this.#limits
+    const { renewal, take, candidate, other } = this.#inFlight
+    if (kind === 'renewal') return renewal < maxRenewals && this.#hasSlotFor(kind)
+    // The `ttl` is running, so it takes the place of the candidate's request that has just ended.
+    if (kind === 'take') return take < maxOtherRequests
+    if (kind === 'candidate' && this.#areRenewalsLate()) return false
+    return take + candidate + other < maxOtherRequests && this.#hasSlotFor(kind)
+  }
+
+  #hasSlotFor(kind: RequestKind): boolean {
+    if (this.#slotHolders.size < this.#limits.slots) return true
+    return [...this.#slotHolders].filter((entry) => entry.kind === kind).length < RESERVED_SLOTS
+  }
+
+  /** Further terms would endanger the present ones. */
+  #areRenewalsLate(): boolean {
+    const [first] = this.#waiting.renewal.keys()
+    return first !== undefined && hasWaited(first, LATE_RENEWAL_TIMEOUT_FRACTION)
+  }
+
+  #onResponse({ slowAt, timeoutMs }: Entry): void {
+    const now = TIMERS.now()
+    if (now >= slowAt) this.#slowUntil = now + SLOW_PERIOD_TIMEOUTS * timeoutMs
+    if (this.#firstOfEachKind().some((entry) => hasWaited(entry))) this.#onOverload()
   }
 
   #rejectOverdue(error: StoreUnavailable): void {
-    const now = performance.now()
-    for (const waiter of this.#waiting)
-      if (waiter.overdueAt <= now && this.#waiting.delete(waiter)) waiter.reject(error)
+    for (const queue of Object.values(this.#waiting))
+      for (const entry of queue.keys()) if (hasWaited(entry)) this.#dequeue(entry)?.reject(error)
   }
+}
+
+function hasWaited({ queuedAt, timeoutMs }: Entry, timeoutFraction = 1): boolean {
+  return TIMERS.now() - queuedAt >= timeoutMs * timeoutFraction
 }

@@ -1,12 +1,12 @@
 /** The logger of a store, and the warnings about its outages. */
 import type { Logger } from '../../options/options.ts'
 import { warn } from '../../system/event-loop.ts'
-import { clearTimeout, performance, setTimeout } from '../../system/timers.ts'
 import { SafeLogger } from '../../util/safe-logger.ts'
+import { TIMERS } from './clock.ts'
 
 /** Log lines quote servers and the application's errors, so this logger escapes them. */
 export function storeLogger(logger: Logger | undefined): Logger | undefined {
-  return logger && new SafeLogger(logger, () => performance.now())
+  return logger && new SafeLogger(logger, () => TIMERS.now())
 }
 
 const REPORT_INTERVAL_MS = 60_000
@@ -26,7 +26,11 @@ export class Outages {
   #firstFailureAt = 0
   #lastFailureAt = Number.NEGATIVE_INFINITY
   /** Rate-limited separately, so that a report of silence does not hide the error that follows it. */
-  readonly #reportedAt = { silence: Number.NEGATIVE_INFINITY, failure: Number.NEGATIVE_INFINITY }
+  readonly #reportedAt = {
+    silence: Number.NEGATIVE_INFINITY,
+    failure: Number.NEGATIVE_INFINITY,
+    overload: Number.NEGATIVE_INFINITY,
+  }
   /** Whether an outage was reported and its end was not. */
   #isReported = false
 
@@ -37,13 +41,12 @@ export class Outages {
   /** Settles like the request, and reports if that takes long. */
   watch<Value>(peer: string, request: Promise<Value>): Promise<Value> {
     const report = () => this.#report('silence', `${peer} has not responded for ${MAX_SILENCE_SECONDS} s`)
-    const timer = setTimeout(report, MAX_SILENCE_SECONDS * 1_000).unref()
-    return request.finally(() => clearTimeout(timer))
+    return request.finally(TIMERS.start(MAX_SILENCE_SECONDS * 1_000, report))
   }
 
   /** A success between failures does not end an outage: a store can serve reads and fail all writes. */
   recordFailure(message: string): void {
-    const now = performance.now()
+    const now = TIMERS.now()
     if (now - this.#lastFailureAt > MAX_FAILURE_GAP_MS) this.#firstFailureAt = now
     this.#lastFailureAt = now
     if (this.#logger !== undefined || now - this.#firstFailureAt >= MIN_OUTAGE_MS)
@@ -55,10 +58,14 @@ export class Outages {
     this.#isReported = false
   }
 
-  #report(kind: 'silence' | 'failure', message: string): void {
-    if (performance.now() - this.#reportedAt[kind] < REPORT_INTERVAL_MS) return
-    this.#reportedAt[kind] = performance.now()
-    this.#isReported = true
+  recordOverload(message: string): void {
+    this.#report('overload', message)
+  }
+
+  #report(kind: 'silence' | 'failure' | 'overload', message: string): void {
+    if (TIMERS.now() - this.#reportedAt[kind] < REPORT_INTERVAL_MS) return
+    this.#reportedAt[kind] = TIMERS.now()
+    if (kind !== 'overload') this.#isReported = true
     warn(undefined, message, this.#logger)
   }
 }

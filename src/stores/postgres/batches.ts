@@ -3,7 +3,7 @@
  * does not grow with the number of names.
  */
 import { untilAborted } from '../../cluster/actor-client.ts'
-import { clearTimeout, performance, setTimeout } from '../../system/timers.ts'
+import { TIMERS } from '../lead/clock.ts'
 import { isValueRefusal } from './database.ts'
 
 export interface BatchItem {
@@ -33,7 +33,7 @@ export class Batches<Item extends BatchItem, Result> {
   readonly #windowMs: number
   #open: Batch<Item, Result> | undefined
   #inFlight = 0
-  #timer: NodeJS.Timeout | undefined
+  #cancelTimer: (() => void) | undefined
   #startsAt = Number.POSITIVE_INFINITY
 
   /** A batch collects items for `windowMs`, and while an earlier one is in flight. */
@@ -74,16 +74,16 @@ export class Batches<Item extends BatchItem, Result> {
   }
 
   #startWithin(delayMs: number): void {
-    const startsAt = performance.now() + delayMs
+    const startsAt = TIMERS.now() + delayMs
     if (startsAt >= this.#startsAt) return
-    clearTimeout(this.#timer)
+    this.#cancelTimer?.()
     this.#startsAt = startsAt
-    this.#timer = setTimeout(() => this.#close()?.start(), delayMs)
+    this.#cancelTimer = TIMERS.start(delayMs, () => this.#close()?.start())
   }
 
   #close(): Batch<Item, Result> | undefined {
     const batch = this.#open
-    clearTimeout(this.#timer)
+    this.#cancelTimer?.()
     this.#startsAt = Number.POSITIVE_INFINITY
     this.#open = undefined
     return batch

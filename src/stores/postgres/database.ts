@@ -8,7 +8,7 @@ import { messageOf } from '../../util/error-text.ts'
 import { CLOCK } from '../lead/clock.ts'
 import { listAt, textAt } from '../lead/requests.ts'
 import { Outages } from '../lead/store-log.ts'
-import { PoolConnections, type PooledClient, type PostgresPool } from './pool.ts'
+import { PoolConnections, type PooledClient, type PostgresPool, type Priority } from './pool.ts'
 
 export interface Statement {
   /** For messages. */
@@ -18,6 +18,10 @@ export interface Statement {
   /** Milliseconds to wait for a connection, and for each response. */
   readonly timeout: number
   readonly signal?: AbortSignal | undefined
+  /** Default `lock`. */
+  readonly priority?: Priority
+  /** Called when the statement has got a connection. */
+  onSent?(): void
   /** Creates the table, if the statement does not find it. */
   readonly create: string
 }
@@ -93,10 +97,11 @@ export class Database {
     return this.#run(statement)
   }
 
-  async #run({ text, values, timeout, signal }: Statement): Promise<readonly unknown[]> {
+  async #run({ text, values, timeout, signal, priority, onSent }: Statement): Promise<readonly unknown[]> {
     const client = await runWithTimeout(timeout, signal, 'no connection', (late) =>
-      this.#connections.take(late),
+      this.#connections.take(late, priority),
     )
+    onSent?.()
     const query = (sql: string, parameters?: unknown[]) =>
       runWithTimeout(timeout, signal, 'no response', (late) => runQuery(client, sql, parameters, late))
     try {

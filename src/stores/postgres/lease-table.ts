@@ -13,6 +13,7 @@ import type { Changes } from '../lead/lock.ts'
 import { integerAt, textAt } from '../lead/requests.ts'
 import { Batches } from './batches.ts'
 import type { Database } from './database.ts'
+import type { Priority } from './pool.ts'
 import { NAMESAKES, type TableName } from './table-name.ts'
 
 export interface Lease {
@@ -21,6 +22,8 @@ export interface Lease {
   readonly holder: string
   readonly ttl: number
   readonly timeout: number
+  /** Called just before a statement for this lease is sent. */
+  readonly onSent?: (() => void) | undefined
 }
 
 /** A batch collects calls for this time, which covers one turn and timers that are due together. */
@@ -38,9 +41,18 @@ const EXPIRY = `clock_timestamp() + ttl * interval '1 millisecond'`
 /** Tokens follow the clock, so they also increase after the row was deleted or a commit was lost. */
 const MICROSECONDS = '(extract(epoch FROM clock_timestamp()) * 1000000)::bigint'
 
+type Purpose = 'a renewal' | 'the lock' | 'a release' | 'a write'
+
+const PRIORITY_OF: Readonly<Record<Purpose, Priority>> = {
+  'a renewal': 'renewal',
+  'the lock': 'lock',
+  'a release': 'lock',
+  'a write': 'write',
+}
+
 /** A change of the rows that meet a condition. */
 interface Update {
-  readonly purpose: string
+  readonly purpose: Purpose
   readonly set: string
   readonly where: string
 }
@@ -164,7 +176,7 @@ export class LeaseTable {
 
   /** `text` follows the common table expression `asked`, and its own values begin at `$4`. */
   #ask(
-    purpose: string,
+    purpose: Purpose,
     leases: readonly Lease[],
     text: string,
     values: readonly unknown[] = [],
@@ -177,6 +189,10 @@ export class LeaseTable {
       values: [...columns, ...values],
       timeout: timeoutOf(leases),
       signal,
+      priority: PRIORITY_OF[purpose],
+      onSent: () => {
+        for (const lease of leases) lease.onSent?.()
+      },
       create: this.#name.creation,
     })
   }

@@ -1,4 +1,5 @@
 /** What Folkmoot uses of the package `pg`, which it does not import, and how it gets a connection. */
+import { TIMERS } from '../lead/clock.ts'
 
 /** A connection of `pg`. For `fence()`, also a transaction of TypeORM or pg-promise. */
 export interface PostgresClient {
@@ -38,6 +39,14 @@ export function ignoreErrorEvents(emitter: Pick<PostgresClient, 'on'>): void {
  */
 const MAX_ABANDONED_REQUESTS = 3
 
+/** The order in which callers get connections. */
+const PRIORITIES = ['renewal', 'lock', 'write'] as const
+export type Priority = (typeof PRIORITIES)[number]
+/** The longest time for which the oldest caller is overtaken. Slow renewals could otherwise stop all writes. */
+const MAX_OVERTAKING_MS = 1_000
+
+type Caller = (client: PromiseLike<PooledClient>) => void
+
 /**
  * Takes connections from the pool. One that arrives too late for its caller goes to the next
  * caller, so a retry keeps its place in the queue of a busy pool.
@@ -45,7 +54,8 @@ const MAX_ABANDONED_REQUESTS = 3
 export class PoolConnections {
   readonly #pool: PostgresPool
   /** At most two for each `lead()` call: a renewal and a write. */
-  readonly #waiting = new Set<(client: PromiseLike<PooledClient>) => void>()
+  readonly #waiting = new Map<Caller, Priority>()
+  #overtakingSince: number | undefined
   #requested = 0
 
   constructor(pool: PostgresPool) {
@@ -58,7 +68,7 @@ export class PoolConnections {
   }
 
   /** Rejects with the pool's error, or with the reason of the signal. */
-  take(signal: AbortSignal): Promise<PooledClient> {
+  take(signal: AbortSignal, priority: Priority = 'lock'): Promise<PooledClient> {
     return new Promise((resolve, reject) => {
       signal.throwIfAborted()
       const abort = () => {
@@ -66,7 +76,7 @@ export class PoolConnections {
         reject(signal.reason)
       }
       signal.addEventListener('abort', abort, { once: true })
-      this.#waiting.add(resolve)
+      this.#waiting.set(resolve, priority)
       // Only requests in the pool's queue count. The others are connecting, perhaps forever, and
       // the pool's size limits them.
       const queued = Math.min(this.#requested, this.#pool.waitingCount)
@@ -80,9 +90,23 @@ export class PoolConnections {
     const client = await outcome.catch(() => undefined)
     this.#requested -= 1
     if (client !== undefined) ignoreErrorEvents(client)
-    const [next] = this.#waiting
+    const next = this.#chooseCaller()
     if (next === undefined) return client?.release()
     this.#waiting.delete(next)
     next(outcome)
+  }
+
+  #chooseCaller(): Caller | undefined {
+    const [oldest] = this.#waiting.keys()
+    this.#overtakingSince ??= TIMERS.now()
+    const next = TIMERS.now() - this.#overtakingSince < MAX_OVERTAKING_MS ? this.#mostUrgentCaller() : oldest
+    if (next === oldest) this.#overtakingSince = undefined
+    return next
+  }
+
+  #mostUrgentCaller(): Caller | undefined {
+    for (const wanted of PRIORITIES)
+      for (const [caller, priority] of this.#waiting) if (priority === wanted) return caller
+    return undefined
   }
 }

@@ -7,7 +7,7 @@ import { randomUUID } from 'node:crypto'
 import { hostname } from 'node:os'
 import { InvalidArgument } from '../../errors/errors.ts'
 import { CLOCK } from '../lead/clock.ts'
-import type { Changes, Holding, Lock } from '../lead/lock.ts'
+import type { Changes, Holding, Lock, Queueing } from '../lead/lock.ts'
 import { textAt, valueAt } from '../lead/requests.ts'
 import type { Lease, LeaseTable } from './lease-table.ts'
 import { ignoreErrorEvents, type PostgresClient } from './pool.ts'
@@ -34,14 +34,14 @@ export class PostgresLock implements Lock {
     return `${hostname()}, process ${process.pid}, ${randomUUID()}`
   }
 
-  async take(session: string): Promise<Holding | 'held'> {
-    const taken = await this.#table.take(this.#leaseOf(session))
+  async take(session: string, onTtlStart?: () => void): Promise<Holding | 'held'> {
+    const taken = await this.#table.take(this.#leaseOf(session, onTtlStart))
     this.#wasWithheld = taken === undefined
     return taken === undefined ? 'held' : { session, ...taken }
   }
 
-  async renew(session: string): Promise<'renewed' | 'ended'> {
-    return (await this.#table.renew(this.#leaseOf(session))) ? 'renewed' : 'ended'
+  async renew(session: string, queueing?: Queueing): Promise<'renewed' | 'ended'> {
+    return (await this.#table.renew(this.#leaseOf(session, queueing?.onSent))) ? 'renewed' : 'ended'
   }
 
   async write(holding: Holding, changes: Changes): Promise<Holding | 'over'> {
@@ -95,9 +95,9 @@ export class PostgresLock implements Lock {
     )
   }
 
-  #leaseOf(holder: string): Lease {
+  #leaseOf(holder: string, onSent?: () => void): Lease {
     const { name, ttl } = this
-    return { name, holder, ttl, timeout: Math.min(Math.floor(ttl / 3), MAX_TIMEOUT_MS) }
+    return { name, holder, ttl, timeout: Math.min(Math.floor(ttl / 3), MAX_TIMEOUT_MS), onSent }
   }
 }
 

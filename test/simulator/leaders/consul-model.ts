@@ -104,18 +104,18 @@ export class ConsulModel implements StoreModel {
     const before = new Map(this.#entries)
     this.#index += 1
     const Results: object[] = []
+    const Errors: object[] = []
     for (const [i, operation] of operationsOf(body).entries()) {
       const problem = this.#operate(operation, now)
       if (problem === '') {
         const entry = this.#entries.get(textAt(operation, 'Key'))
         if (entry !== undefined)
           Results.push({ KV: { Key: textAt(operation, 'Key'), ModifyIndex: entry.index } })
-        continue
-      }
-      this.#entries = before
-      return { status: 409, body: { Errors: [{ OpIndex: i, What: problem }] }, index: 0 }
+      } else Errors.push({ OpIndex: i, What: problem })
     }
-    return ok({ Results })
+    if (Errors.length === 0) return ok({ Results })
+    this.#entries = before
+    return { status: 409, body: { Errors }, index: 0 }
   }
 
   #operate(operation: unknown, now: number): string {
@@ -144,6 +144,9 @@ export class ConsulModel implements StoreModel {
         return ''
       case 'set':
         this.#set(key, { value, flags, session: entry?.session ?? '' })
+        return ''
+      case 'delete':
+        this.#entries.delete(key)
         return ''
       default:
         throw new Error(`the model does not know ${verb}`)

@@ -1,116 +1,126 @@
-/** Waiting for the release of many locks with one blocking query. */
+/** How a process waits for few and for many locks, and what it reads meanwhile. */
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
-import { setImmediate as nextTurn } from 'node:timers/promises'
-import { LockWatch, pathOfKey } from '../../../../src/stores/consul/lock-watch.ts'
-import type { StoreAnswer, StoreRequest } from '../../../../src/stores/lead/requests.ts'
+import { StoreUnavailable } from '../../../../src/errors/stores.ts'
+import { listAt } from '../../../../src/stores/lead/requests.ts'
+import { answerOf, ModelStore } from '../model-store.ts'
+import { outcomeOf } from '../virtual-time.ts'
 
-/** A watch whose queries the test responds to. */
-function setUp(t: TestContext) {
-  const queries: (StoreRequest & { resolve(answer: StoreAnswer): void; reject(error: Error): void })[] = []
-  const watch = new LockWatch(
-    (request) =>
-      new Promise((resolve, reject) => {
-        queries.push({ ...request, resolve, reject })
-        request.signal?.addEventListener('abort', () => reject(request.signal?.reason))
-      }),
+/** One session holds the locks `0`, `1` and so on. `wait()` makes another process wait for them. */
+async function setUp(t: TestContext, count: number, oldNames = 0) {
+  const store = new ModelStore(t, 'consul')
+  const lockOf = store.connect()
+  const Session = await lockOf({ ttl: 3_600_000 }).open()
+  const change = (Verb: string, names: readonly (string | number)[]) => {
+    const body = names.map((name) => ({ KV: { Verb, Key: `folkmoot/lead/${name}`, Session } }))
+    store.model.answer({ path: '/v1/txn', body, timeout: 0 }, store.time.now())
+  }
+  const names = Array.from({ length: count }, (_, n) => String(n))
+  change('lock', names)
+  change(
+    'set',
+    Array.from({ length: oldNames }, (_, n) => `old-${n}`),
   )
-  const callers = new AbortController()
-  t.after(() => callers.abort())
-  /** Each call that has ended: its key, or its error. */
-  const ended: string[] = []
-  const wait = async (key: string) => {
-    watch.whenFree(key, callers.signal).then(
-      () => ended.push(key),
-      (error) => ended.push(String(error)),
-    )
-    await nextTurn()
+  const wait = async () => {
+    const stop = new AbortController()
+    const outcomes = names.map((name) => outcomeOf(lockOf({ name }).whenFree(stop.signal)))
+    await store.time.advance(1)
+    return { stop, outcomes, freed: () => names.filter((_, n) => outcomes[n].state === 'resolved') }
   }
-  const latest = () => queries[queries.length - 1]
-  /** Responds to the latest query with the session of each key. */
-  const list = async (index: number, sessions: Record<string, string>) => {
-    const body = Object.entries(sessions).map(([Key, Session]) => ({ Key, Session }))
-    latest().resolve({ status: 200, body, index })
-    await nextTurn()
-  }
-  return { queries, latest, callers, ended, wait, list }
+  return { store, time: store.time, change, wait }
 }
 
-test('resolves when the key has no session, or does not exist', async (t) => {
-  for (const released of [{ job: '' }, {}]) {
-    const { ended, wait, list } = setUp(t)
-    await wait('job')
-    await list(1, { job: 'one' })
-    assert.deepEqual(ended, [])
-    await list(2, released)
-    assert.deepEqual(ended, ['job'])
+test('watches four keys without a listing, also after earlier waits', async (t) => {
+  const { store, time, change, wait } = await setUp(t, 4, 1_000)
+  const earlier = await wait()
+  earlier.stop.abort()
+  await time.advance(1)
+  const { freed } = await wait()
+  change('set', [1])
+  await time.advance(12_000)
+  assert.deepEqual(freed(), [], 'a query that times out is no release')
+  change('unlock', [2])
+  await time.advance(100)
+  assert.deepEqual(freed(), ['2'])
+  assert.deepEqual(store.requestsTo(/recurse|txn/), [])
+  const isBlocking = store.requestsTo(/lead\/0/).map(({ path }) => path.includes('index='))
+  assert.deepEqual(isBlocking.slice(2), [false, true, false, true, false, true])
+})
+
+test('does not repeat a query that cannot block, because a proxy has removed the index', async (t) => {
+  const { store, wait } = await setUp(t, 1)
+  store.intercept = () => answerOf(200, [{ Key: 'folkmoot/lead/0', Session: 'other' }])
+  assert.deepEqual((await wait()).freed(), ['0'])
+})
+
+test('watches further keys with one listing', async (t) => {
+  const { store, time, change, wait } = await setUp(t, 40, 400)
+  const { freed } = await wait()
+  await time.advance(1_000)
+  change('unlock', [30])
+  await time.advance(100)
+  assert.deepEqual(freed(), ['30'])
+  assert.deepEqual(store.requestsTo(/txn/), [])
+  assert.equal(store.requestsTo(/\?index=/).length, 4)
+})
+
+for (const cause of ['too large', 'refused'])
+  test(`polls further keys if their listing is ${cause}`, async (t) => {
+    const { store, time, change, wait } = await setUp(t, 70, cause === 'refused' ? 0 : 2_000)
+    if (cause === 'refused')
+      store.intercept = ({ path }) =>
+        path.includes('recurse') ? answerOf(403, 'Permission denied') : undefined
+    const { freed, stop } = await wait()
+    store.responseChars = 0
+    await time.advance(2_000)
+    assert.ok(store.responseChars < 1_000, `${store.responseChars} characters`)
+    assert.deepEqual(
+      store.requestsTo(/txn/).map(({ body }) => listAt(body).length),
+      Array(4).fill([64, 4]).flat(),
+    )
+    change('unlock', [10, 11, 69])
+    await time.advance(500)
+    assert.deepEqual(freed(), ['10', '11', '69'])
+    change('unlock', [12])
+    await time.advance(500)
+    assert.ok(freed().includes('12'))
+    stop.abort()
+    await time.advance(1)
+    assert.equal(time.timerCount, 1, 'only the store has a timer')
+  })
+
+test('tries a listing again after ten minutes', async (t) => {
+  const { store, time, change, wait } = await setUp(t, 6, 1_000)
+  for (const [elapsed, isListed] of [
+    [0, true],
+    [599_000, false],
+    [600_000, true],
+  ] as const) {
+    time.elapsed = elapsed
+    store.requests.length = 0
+    change('lock', [5])
+    const { stop, freed } = await wait()
+    assert.equal(store.requestsTo(/recurse/).length > 0, isListed)
+    change('unlock', [5])
+    await time.advance(500)
+    assert.deepEqual(freed(), ['5'])
+    stop.abort()
+    await time.advance(1)
   }
 })
 
-test('reads at once, and then blocks on the index of the last listing', async (t) => {
-  const { latest, wait, list } = setUp(t)
-  await wait('job')
-  assert.equal(latest().path, '/v1/kv/job?recurse')
-  assert.equal(latest().waits, false)
-  await list(7, { job: 'one' })
-  assert.equal(latest().path, '/v1/kv/job?recurse&index=7&wait=4000ms')
-  assert.equal(latest().waits, true)
+test('a poll that is refused lets each candidate try its own lock', async (t) => {
+  const { store, time, wait } = await setUp(t, 6, 1_000)
+  const { freed } = await wait()
+  store.intercept = ({ path }) => (path === '/v1/txn' ? answerOf(403, 'Permission denied') : undefined)
+  await time.advance(500)
+  assert.deepEqual(freed(), ['4', '5'])
 })
 
-test('does not take a query that timed out for a release, and reads again', async (t) => {
-  const { latest, ended, wait, list } = setUp(t)
-  await wait('job')
-  await list(7, { job: 'one' })
-  await list(0, {})
-  assert.deepEqual(ended, [])
-  assert.equal(latest().path, '/v1/kv/job?recurse')
-})
-
-test('watches several keys with one query of their common prefix', async (t) => {
-  const { queries, ended, wait, list } = setUp(t)
-  for (const key of ['app/a', 'app/b', 'app/c']) await wait(key)
-  const open = queries.filter(({ signal }) => !signal?.aborted).map(({ path }) => path)
-  assert.deepEqual(open, ['/v1/kv/app/?recurse'])
-  await list(1, { 'app/a': 'one', 'app/c': 'two' })
-  assert.deepEqual(ended, ['app/b'])
-})
-
-test('does not query a prefix that Consul would redirect', async (t) => {
-  const { latest, wait } = setUp(t)
-  for (const key of ['app/..a', 'app/..b']) await wait(key)
-  assert.equal(latest().path, '/v1/kv/app/?recurse')
-})
-
-test('aborts the query when no call waits, and forgets its listing', async (t) => {
-  const { latest, callers, wait, list } = setUp(t)
-  await wait('job')
-  await list(1, {})
-  await wait('job')
-  assert.equal(latest().path, '/v1/kv/job?recurse')
-  assert.equal(latest().signal?.aborted, false)
-  callers.abort()
-  await nextTurn()
-  assert.equal(latest().signal?.aborted, true)
-})
-
-test('rejects with the error of the query', async (t) => {
-  const { latest, ended, wait } = setUp(t)
-  await wait('job')
-  latest().reject(new Error('no server'))
-  await nextTurn()
-  assert.deepEqual(ended, ['Error: no server'])
-})
-
-test('accepts only responses that look like a listing of Consul', async (t) => {
-  const { latest, wait } = setUp(t)
-  await wait('job')
-  const { isAnswer } = latest()
-  assert.equal(isAnswer?.({ status: 200, body: [], index: 1 }), true)
-  assert.equal(isAnswer?.({ status: 404, body: '', index: 1 }), true)
-  assert.equal(isAnswer?.({ status: 200, body: [], index: 0 }), false)
-  assert.equal(isAnswer?.({ status: 200, body: 'It works', index: 1 }), false)
-})
-
-test('escapes each segment of a key', () => {
-  assert.equal(pathOfKey('a b/c?d'), '/v1/kv/a%20b/c%3Fd')
+test('a poll that a proxy responds to is an outage', async (t) => {
+  const { store, time, wait } = await setUp(t, 6, 1_000)
+  const { outcomes } = await wait()
+  store.intercept = ({ path }) => (path === '/v1/txn' ? answerOf(200, {}) : undefined)
+  await time.advance(500)
+  assert.ok(outcomes[5].result instanceof StoreUnavailable)
 })

@@ -2,12 +2,13 @@
  * `lead()` with a lock in memory: when the work runs, when it runs again, and what the caller gets.
  */
 import assert from 'node:assert/strict'
-import { once } from 'node:events'
+import { getEventListeners, once } from 'node:events'
 import { describe, test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { StoreRefused, StoreUnavailable, TermOver } from '../../../../src/errors/stores.ts'
+import { CLOCK } from '../../../../src/stores/lead/clock.ts'
 import { type Candidacy, lead } from '../../../../src/stores/lead/lead.ts'
-import type { Holding, Lock } from '../../../../src/stores/lead/lock.ts'
+import type { Holding, Lock, Queueing } from '../../../../src/stores/lead/lock.ts'
+import { outcomeOf, VirtualTime } from '../virtual-time.ts'
 
 const ttl = 300
 
@@ -32,7 +33,7 @@ class MemoryLock implements Lock {
     return this.session === session ? 'renewed' : 'ended'
   }
 
-  async take(session: string): Promise<Holding | 'held'> {
+  async take(session: string): Promise<Holding | 'held' | 'later'> {
     if (this.session !== '') return 'held'
     this.session = session
     this.token += 1n
@@ -51,38 +52,35 @@ class MemoryLock implements Lock {
   }
 
   async whenFree(signal: AbortSignal): Promise<void> {
-    while (this.session !== '') await sleep(5, undefined, { signal })
+    while (this.session !== '') await CLOCK.sleep(5, signal)
   }
 }
 
-const clock = {
-  now: () => performance.now(),
-  sleep: (milliseconds: number, signal?: AbortSignal) =>
-    sleep(milliseconds, undefined, signal === undefined ? {} : { signal }),
-}
-
 function candidacy(lock: Lock, signal = new AbortController().signal): Candidacy {
-  return { lock, clock, signal, random: () => 0.5 }
+  return { lock, clock: CLOCK, signal, random: () => 0.5 }
 }
 
 describe('lead()', () => {
-  test('settles with the result or error of the work, once the lock is free', async () => {
+  test('settles with the result or error of the work, once the lock is free', async (t) => {
+    const time = new VirtualTime(t)
     const lock = new MemoryLock()
-    const value = await lead(candidacy(lock), async (term) => {
+    const led = lead(candidacy(lock), async (term) => {
       void term.write({ a: '1' })
       await term.write({ b: '2' })
       return term.token
     })
+    const value = await time.settled(led)
     assert.deepEqual([value, lock.session, lock.written], [1n, '', [{ a: '1' }, { b: '2' }]])
     const failed = lead(candidacy(lock), () => Promise.reject(new Error('no luck')))
     await assert.rejects(failed, { message: 'no luck' })
     assert.equal(lock.session, '')
   })
 
-  test('runs the work again when its term was taken away', async () => {
+  test('runs the work again when its term was taken away', async (t) => {
+    const time = new VirtualTime(t)
     const lock = new MemoryLock()
     const reasons: unknown[] = []
-    const value = await lead(candidacy(lock), async (term) => {
+    const value = lead(candidacy(lock), async (term) => {
       if (term.token > 1n) return 'done'
       lock.session = ''
       await assert.rejects(term.write({ a: '1' }), TermOver)
@@ -90,7 +88,7 @@ describe('lead()', () => {
       reasons.push(term.signal.reason)
       return 'cut'
     })
-    assert.equal(value, 'done')
+    assert.equal(await time.settled(value), 'done')
     assert.ok(reasons[0] instanceof TermOver)
   })
 
@@ -118,29 +116,33 @@ describe('lead()', () => {
     assert.deepEqual(reasons, Array(6).fill('the term as leader of "job" is over: it is lost'))
   })
 
-  test('ends a term by its own clock when the store does not answer, and not before', async () => {
+  test('ends a term by its own clock when the store does not answer, and not before', async (t) => {
+    const time = new VirtualTime(t)
     const lock = new MemoryLock()
     let lasted = 0
-    await lead(candidacy(lock), async (term) => {
+    const led = lead(candidacy(lock), async (term) => {
       if (term.token > 1n) return
-      const from = performance.now()
+      const from = time.now()
       lock.failure = new StoreUnavailable('store', [])
       await new Promise((resolve) => term.signal.addEventListener('abort', resolve))
-      lasted = performance.now() - from
+      lasted = time.now() - from
       lock.failure = undefined
     })
-    assert.ok(lasted > 0.5 * ttl, `${lasted} ms`)
+    await time.settled(led)
+    assert.equal(lasted, 0.9 * ttl)
   })
 
-  test('does not run the work in a term that was over when the lock was granted', async () => {
+  test('does not run the work in a term that was over when the lock was granted', async (t) => {
+    const time = new VirtualTime(t)
     const lock = new MemoryLock()
-    const late = { ...clock, now: () => (lock.token === 0n ? 0 : ttl) }
+    const late = { ...CLOCK, now: () => (lock.token === 0n ? 0 : ttl) }
     const tokens: bigint[] = []
-    await lead({ ...candidacy(lock), clock: late }, ({ token }) => tokens.push(token))
+    await time.settled(lead({ ...candidacy(lock), clock: late }, ({ token }) => tokens.push(token)))
     assert.deepEqual(tokens, [2n])
   })
 
-  test('gives up at its signal: at once while it waits, and after the work while it leads', async () => {
+  test('gives up at its signal: at once while it waits, and after the work while it leads', async (t) => {
+    const time = new VirtualTime(t)
     const lock = new MemoryLock()
     const [one, other] = [new AbortController(), new AbortController()]
     const leading = lead(candidacy(lock, one.signal), async (term) => {
@@ -149,7 +151,7 @@ describe('lead()', () => {
       await term.write({ last: 'word' })
       return 'ended'
     })
-    while (lock.session === '') await sleep(5)
+    await time.until(() => lock.session !== '')
     const waiting = lead(candidacy(lock, other.signal), () => 'never')
     other.abort(new Error('enough'))
     await assert.rejects(waiting, { message: 'enough' })
@@ -158,19 +160,151 @@ describe('lead()', () => {
     assert.deepEqual([lock.written, lock.session], [[{ last: 'word' }], ''])
   })
 
-  test('waits while the store is down, and fails when it refuses', async () => {
+  test('waits while the store is down, and fails when it refuses', async (t) => {
+    const time = new VirtualTime(t)
     const lock = new MemoryLock()
     lock.failure = new StoreUnavailable('store', [])
     const led = lead(candidacy(lock), () => 'done')
-    await sleep(50)
+    await time.advance(50)
     lock.failure = undefined
-    assert.equal(await led, 'done')
+    assert.equal(await time.settled(led), 'done')
     lock.failure = new StoreRefused('store', 'a session', 403, 'no right')
     await assert.rejects(
       lead(candidacy(lock), () => 'done'),
       StoreRefused,
     )
   })
+
+  test('leaves no timer and no listener, and ends the term', async (t) => {
+    const time = new VirtualTime(t)
+    const { signal } = new AbortController()
+    const term = await time.settled(lead(candidacy(new MemoryLock(), signal), (given) => given))
+    assert.throws(term.check, /the work has ended/)
+    assert.equal(time.timerCount, 0)
+    assert.deepEqual(getEventListeners(signal, 'abort'), [])
+  })
+
+  test('reports what the work throws after its term, unless that is only the end of the term', async (t) => {
+    const time = new VirtualTime(t)
+    const errors = [
+      new Error('a bug'),
+      { name: 'AbortError' },
+      new TermOver('job', 'lost'),
+      AbortSignal.abort().reason,
+    ]
+    const reported: unknown[] = []
+    const led = lead(
+      { ...candidacy(new MemoryLock()), onInterrupted: (error) => reported.push(error) },
+      ({ token }, end) => {
+        if (token <= 5n) end('it is lost')
+        if (token <= 4n) throw errors[Number(token) - 1]
+      },
+    )
+    await time.settled(led)
+    assert.deepEqual(reported, errors.slice(0, 2))
+  })
+
+  test('settles with the result of work that outlasts its signal and its term', async (t) => {
+    const time = new VirtualTime(t)
+    const stop = new AbortController()
+    const led = lead(candidacy(new MemoryLock(), stop.signal), async ({ check }) => {
+      stop.abort()
+      await time.sleep(1.5 * ttl)
+      check()
+      await time.sleep(0.1 * ttl)
+      assert.throws(check, TermOver, 'renewals have stopped after one ttl')
+      return 'late'
+    })
+    assert.equal(await time.settled(led), 'late')
+  })
+
+  test('does not count the time for which its session waited in the queue', async (t) => {
+    const time = new VirtualTime(t)
+    const open = async (queueing?: Queueing) => {
+      await time.sleep(10 * ttl)
+      queueing?.onSent?.()
+      return 'one'
+    }
+    const lock = Object.assign(new MemoryLock(), { open })
+    assert.equal(await time.settled(lead(candidacy(lock), ({ token }) => token)), 1n)
+  })
+
+  test('warns when locks keep arriving too late', async (t) => {
+    const time = new VirtualTime(t)
+    const lock = new MemoryLock()
+    lock.open = () => time.sleep(lock.token < 3n ? ttl : 1).then(() => 'one')
+    const warnedAt: bigint[] = []
+    await time.settled(
+      lead({ ...candidacy(lock), onUnstable: () => warnedAt.push(lock.token) }, () => undefined),
+    )
+    assert.deepEqual(warnedAt, [2n, 3n])
+  })
+
+  test('backs off during an outage, pauses after a lost race, and closes each session', async (t) => {
+    const time = new VirtualTime(t)
+    const lock = new MemoryLock()
+    const close = t.mock.method(lock, 'close')
+    const takenAt: number[] = []
+    lock.take = async () => {
+      if (takenAt.push(time.elapsed) === 3) return 'held'
+      throw new StoreUnavailable('store', [])
+    }
+    void lead({ ...candidacy(lock), random: () => (takenAt.length === 3 ? 0.4 : 1) }, () => undefined)
+    await time.advance(1_100)
+    assert.deepEqual(takenAt, [0, 250, 750, 850, 1_100])
+    assert.equal(close.mock.callCount(), 5)
+  })
+
+  test('keeps its session during a lock delay, and replaces one that has ended', async (t) => {
+    const time = new VirtualTime(t)
+    const lock = new MemoryLock()
+    const attempts: string[] = []
+    lock.take = async (session) =>
+      attempts.push(`${session} at ${time.elapsed}`) < 4 ? 'later' : { session, token: 1n, version: 0n }
+    lock.renew = async () => (attempts.length === 2 ? 'ended' : 'renewed')
+    await time.settled(lead(candidacy(lock), () => undefined))
+    assert.deepEqual(attempts, ['1 at 0', '1 at 1000', '2 at 2125', '2 at 3125'])
+  })
+
+  test('asks for nothing if its signal has aborted before', async (t) => {
+    const time = new VirtualTime(t)
+    const lock = new MemoryLock()
+    lock.whenFree = () => new Promise(() => undefined)
+    await assert.rejects(
+      time.settled(lead(candidacy(lock, AbortSignal.abort(new Error('enough'))), () => 0)),
+      /enough/,
+    )
+  })
+
+  test('closes a session that arrives after it has given up', async (t) => {
+    const time = new VirtualTime(t)
+    const [lock, stop] = [new MemoryLock(), new AbortController()]
+    const close = t.mock.method(lock, 'close')
+    lock.open = () => time.sleep(100).then(() => 'late')
+    time.start(1, () => stop.abort(new Error('enough')))
+    await assert.rejects(time.settled(lead(candidacy(lock, stop.signal), () => 0)), /enough/)
+    await time.advance(100)
+    assert.deepEqual(close.mock.calls[0].arguments, ['late'])
+  })
+
+  for (const [takeMs, result] of [
+    [2_000, 'told to stop: true'],
+    [2_002, 'enough'],
+  ] as const)
+    test(`releases a lock that arrives ${takeMs - 1} ms after its signal`, async (t) => {
+      const time = new VirtualTime(t)
+      const [lock, stop] = [Object.assign(new MemoryLock(), { ttl: 10_000 }), new AbortController()]
+      const take = lock.take.bind(lock)
+      lock.take = (session) => time.sleep(takeMs).then(() => take(session))
+      time.start(1, () => stop.abort('enough'))
+      const outcome = outcomeOf(
+        lead(candidacy(lock, stop.signal), ({ signal }) => `told to stop: ${signal.aborted}`),
+      )
+      await time.advance(takeMs)
+      assert.equal(outcome.result, result)
+      assert.equal(lock.token, 1n)
+      assert.equal(lock.session, '')
+    })
 })
 
 describe('a release that fails', () => {

@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict'
 import { mock, test } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { PoolConnections, type PooledClient } from '../../../../src/stores/postgres/pool.ts'
+import { PoolConnections, type PooledClient, type Priority } from '../../../../src/stores/postgres/pool.ts'
+import { VirtualTime } from '../virtual-time.ts'
 
 /** A pool whose requests wait in `queue` until the test settles them. */
 function busyPool() {
@@ -23,7 +24,11 @@ function busyPool() {
     await nextTurn()
     assert.deepEqual(outcome.mock.calls[0]?.arguments, ['too late'])
   }
-  return { queue, takeAndGiveUp, take: () => connections.take(new AbortController().signal) }
+  return {
+    queue,
+    takeAndGiveUp,
+    take: (priority?: Priority) => connections.take(new AbortController().signal, priority),
+  }
 }
 
 const newClient = () => ({ query: mock.fn(async () => undefined), release: mock.fn(), on: mock.fn() })
@@ -51,6 +56,19 @@ test('does not fill the queue of the pool with abandoned requests', async () => 
   const { queue, takeAndGiveUp } = busyPool()
   for (let attempt = 0; attempt < 10; attempt++) await takeAndGiveUp()
   assert.equal(queue.length, 4)
+})
+
+test('serves renewals first and writes last, but the oldest caller after a second', async (t) => {
+  const time = new VirtualTime(t)
+  const { queue, take } = busyPool()
+  const served: Priority[] = []
+  for (const priority of ['write', 'write', 'lock', 'renewal', 'renewal', 'renewal'] as const)
+    void take(priority).then(() => served.push(priority))
+  for (const { resolve } of queue) {
+    resolve(newClient())
+    await time.advance(500)
+  }
+  assert.deepEqual(served, ['renewal', 'renewal', 'write', 'renewal', 'lock', 'write'])
 })
 
 test('rejects with the error of the pool', async () => {

@@ -1,0 +1,63 @@
+/** A proxy that adds TLS to a server of the test, and a test of the option `tls` for etcd and Consul. */
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { connect, type Socket } from 'node:net'
+import { pipeline } from 'node:stream'
+import { createServer, type TlsOptions } from 'node:tls'
+import type { Certificates, Leading } from 'folkmoot/etcd'
+import { eventually } from '../eventually.ts'
+import { createCertificate } from './certificates.ts'
+import { campaign, namesOf } from './lost-server.ts'
+import type { Scope } from './programs.ts'
+
+interface TlsFront {
+  readonly url: string
+  /** Replaces the certificates, and ends all connections. */
+  rotate(options: TlsOptions): void
+}
+
+async function tlsFrontOf(t: Scope, serverUrl: string, options: TlsOptions): Promise<TlsFront> {
+  const { hostname, port } = new URL(serverUrl)
+  const sockets: Socket[] = []
+  const server = createServer(options, (socket) => {
+    sockets.push(socket)
+    pipeline(socket, connect(Number(port), hostname), socket, () => undefined)
+  })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const disconnect = () => {
+    for (const socket of sockets.splice(0)) socket.destroy()
+  }
+  t.after(() => {
+    server.close()
+    disconnect()
+  })
+  return {
+    url: `https://127.0.0.1:${Object(server.address()).port}`,
+    rotate(renewed) {
+      server.setSecureContext(renewed)
+      disconnect()
+    },
+  }
+}
+
+/** Leads 300 names over TLS, and one more after `tls.ca` was replaced. */
+export async function testReplacedAuthority(
+  t: Scope,
+  serverUrl: string,
+  open: (options: { url: string; tls: Certificates }) => Leading,
+): Promise<void> {
+  const [first, second] = [createCertificate('store'), createCertificate('store')]
+  const { url, rotate } = await tlsFrontOf(t, serverUrl, first)
+  const tls = { ca: first.cert }
+  const store = open({ url, tls })
+  const { terms, resign } = await campaign(
+    t,
+    store,
+    namesOf(300).map((name) => `tls/${name}`),
+  )
+  await eventually('all terms have begun', () => terms.length >= 300)
+  await resign()
+  tls.ca = second.cert
+  rotate(second)
+  assert.equal(await store.lead('rotated', () => 'led', { signal: AbortSignal.timeout(30_000) }), 'led')
+}
