@@ -5,6 +5,8 @@
 import { constants } from 'node:os'
 import { type DrainOptions, isUntil, MAX_DEADLINE_MS } from '../cluster/lifecycle.ts'
 import { ignoredOptions } from '../options/ignored-options.ts'
+import { messageOf } from '../util/error-text.ts'
+import { isGetter } from '../util/getters.ts'
 
 export interface SignalSettings {
   readonly signals: readonly string[] | undefined
@@ -17,6 +19,7 @@ type Warn = (message: string) => void
 
 /** A list may name these on any system, although some do not have them. */
 const SYSTEM_SPECIFIC_SIGNALS = ['SIGBREAK', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2']
+const DRAIN_OPTIONS = ['until', 'deadline']
 const UNCATCHABLE_SIGNALS = ['SIGKILL', 'SIGSTOP']
 
 export function validateSignalOptions(options: unknown, showWarning: Warn): SignalSettings {
@@ -37,12 +40,38 @@ export function validateSignalOptions(options: unknown, showWarning: Warn): Sign
   }
 }
 
+/**
+ * Completes the options that were copied at the call from the object `given` as `drain`. It reads the
+ * getters, and an `until` that was missing, since an application may set that once its server exists.
+ */
+export function completeDrain(copy: DrainOptions, given: unknown, showWarning: Warn): DrainOptions {
+  if (!isObject(given)) return copy
+  const warn: Warn = (message) => showWarning(`handleSignals: ${message}`)
+  const read = (name: string): unknown => {
+    try {
+      return given[name]
+    } catch (error) {
+      warn(`${name} is ignored: its getter threw: ${messageOf(error)}`)
+      return undefined
+    }
+  }
+  const found = copy.until === undefined ? read('until') : undefined
+  // A plain value that is invalid has caused its warning at the call.
+  const until = isUntil(found) || isGetter(given, 'until') ? found : undefined
+  const isDeadlineLate = isGetter(given, 'deadline') || (until !== undefined && !('deadline' in copy))
+  const deadline = isDeadlineLate ? read('deadline') : undefined
+  return { ...copy, ...validateDrain({ until, deadline }, warn) }
+}
+
 function drainOf(drain: unknown, warn: Warn): Record<string, unknown> | undefined {
   if (drain === false) return undefined
   if (drain === undefined || drain === true) return {}
-  // An instance of a class can inherit its options.
-  if (isObject(drain) && !isUntil(drain))
-    return { ...drain, ...definedOf({ until: drain.until, deadline: drain.deadline }) }
+  if (isObject(drain) && !isUntil(drain)) {
+    // An instance of a class can inherit its options. Their getters are read at the shutdown.
+    const isLate = (name: string) => DRAIN_OPTIONS.includes(name) && isGetter(drain, name)
+    const names = [...Object.keys(drain), ...DRAIN_OPTIONS].filter((name) => !isLate(name))
+    return definedOf(Object.fromEntries(names.map((name) => [name, drain[name]])))
+  }
   warn('drain must be true, false or { until, deadline }')
   if (isUntil(drain)) return { until: drain }
   if (drain === 'false') return undefined
@@ -50,7 +79,7 @@ function drainOf(drain: unknown, warn: Warn): Record<string, unknown> | undefine
 }
 
 function validateDrain({ timeout, ...drain }: Record<string, unknown>, warn: Warn): DrainOptions {
-  ignoredOptions('drain', drain, ['until', 'deadline']).forEach(warn)
+  ignoredOptions('drain', drain, DRAIN_OPTIONS).forEach(warn)
   if (timeout !== undefined) warn('the time limit of a drain is called deadline, not timeout')
   const { until, deadline = timeout } = drain
   if (until !== undefined && !isUntil(until)) warn('until is ignored: it must be a promise or a function')

@@ -8,7 +8,7 @@ import { type ClusterInternals, INTERNALS, showClusterWarning } from '../cluster
 import type { Drained, DrainOptions } from '../cluster/lifecycle.ts'
 import { messageOf } from '../util/error-text.ts'
 import { showWarning } from './event-loop.ts'
-import { validateSignalOptions } from './signal-options.ts'
+import { completeDrain, validateSignalOptions } from './signal-options.ts'
 import { performance, setImmediate, sleep } from './timers.ts'
 
 export interface SignalOptions {
@@ -90,7 +90,8 @@ export function handleSignals(cluster: SignalledCluster, options: SignalOptions 
     warn('handleSignals: the first argument must be a Cluster. Await the result of Cluster.create()')
   const settings = validateSignalOptions(options, warn)
   const { signals = ['SIGINT', 'SIGTERM', ...(isWindows ? WINDOWS_SIGNALS : [])], ended } = settings
-  const drainOptions = settings.drain
+  const givenDrain: unknown = Object(options).drain
+  let drainOptions = settings.drain
   let closing: Promise<void> | undefined
   let lastSignalAt: number | undefined
   const onDrainError = (error: unknown) => {
@@ -99,7 +100,9 @@ export function handleSignals(cluster: SignalledCluster, options: SignalOptions 
     if (!hasEnded || drainOptions?.until !== undefined)
       warn(`handleSignals: the drain was skipped or interrupted: ${messageOf(error)}`)
   }
-  const shutDown = async (drain: DrainOptions | undefined) => {
+  const shutDown = async (isConsoleClosed = false) => {
+    drainOptions &&= completeDrain(drainOptions, givenDrain, warn)
+    const drain = isConsoleClosed ? shortened(drainOptions) : drainOptions
     const member: SignalledCluster = cluster instanceof Promise ? await cluster : cluster
     // An error, such as a failed leave after a crash, must not keep the process alive.
     if (drain !== undefined) await member.drain(drain).catch(onDrainError)
@@ -117,14 +120,14 @@ export function handleSignals(cluster: SignalledCluster, options: SignalOptions 
     // A leader's job may await this call. The drain stops waiting for a job that calls it.
     if (closing !== undefined && drainOptions !== undefined && internals !== undefined)
       cluster.drain(drainOptions).catch(() => undefined)
-    closing ??= shutDown(drainOptions)
+    closing ??= shutDown()
     return closing
   }
   const onSignal = (signal: NodeJS.Signals) => {
     const isSecond = lastSignalAt !== undefined && performance.now() - lastSignalAt >= DUPLICATE_WINDOW_MS
     lastSignalAt = performance.now()
     const isConsoleClosed = isWindows && signal === 'SIGHUP'
-    if (closing === undefined) closing = shutDown(isConsoleClosed ? shortened(drainOptions) : drainOptions)
+    if (closing === undefined) closing = shutDown(isConsoleClosed)
     else if (isSecond) {
       remove()
       // Windows cannot raise SIGBREAK or SIGHUP.

@@ -104,7 +104,11 @@ export class Leads<Shown extends Term = Term, Held extends Lock = Lock> implemen
         addJob()
       }
     })
-    const job: Job = { ended, isCaller: () => isWorking && callingJobs.getStore()?.includes(job) === true }
+    const job: Job = {
+      name,
+      ended,
+      isCaller: () => isWorking && callingJobs.getStore()?.includes(job) === true,
+    }
     this.#running.add(job)
     addJob()
     try {
