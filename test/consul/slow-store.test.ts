@@ -8,7 +8,7 @@ import { keptLog } from '../support/servers/fake-store.ts'
 import { without } from '../support/servers/programs.ts'
 import { relayTo } from '../support/servers/relay.ts'
 import { testSlowStore } from '../support/servers/slow-store.ts'
-import { testReplacedAuthority } from '../support/servers/tls-front.ts'
+import { testManyNamesOverTls, testReplacedAuthority } from '../support/servers/tls-front.ts'
 import { suiteScope } from '../support/suite-scope.ts'
 
 describe('Consul behind a proxy', { skip: without('consul') }, () => {
@@ -27,8 +27,10 @@ describe('Consul behind a proxy', { skip: without('consul') }, () => {
       return { store: consul(cluster, { url: relay.url, logger }), relay }
     },
     write: /v1\/txn/,
-    ttl: 15_000,
   })
+
+  test('300 names are led over TLS', (t) =>
+    testManyNamesOverTls(t, agent.url, (options) => consul(cluster, { ...options, logger })))
 
   test('a replaced tls.ca is used', (t) =>
     testReplacedAuthority(t, agent.url, (options) => consul(cluster, { ...options, logger })))

@@ -5,7 +5,7 @@ import { type Etcd, etcd } from 'folkmoot/etcd'
 import { EtcdServer } from '../support/servers/etcd-server.ts'
 import { keptLog } from '../support/servers/fake-store.ts'
 import { without } from '../support/servers/programs.ts'
-import { testReplacedAuthority } from '../support/servers/tls-front.ts'
+import { testManyNamesOverTls, testReplacedAuthority } from '../support/servers/tls-front.ts'
 
 const assertLeads = async (store: Etcd) => assert.equal(await store.lead('job', () => 'led'), 'led')
 
@@ -13,6 +13,11 @@ describe('etcd', { skip: without('etcd') }, () => {
   test('uses a replaced tls.ca', async (t) => {
     const { url } = await EtcdServer.start(t)
     await testReplacedAuthority(t, url, (options) => etcd({ ...options, logger: keptLog().logger }))
+  })
+
+  test('leads 300 names over TLS', async (t) => {
+    const { url } = await EtcdServer.start(t)
+    await testManyNamesOverTls(t, url, (options) => etcd({ ...options, logger: keptLog().logger }))
   })
 
   test('logs in', async (t) => {

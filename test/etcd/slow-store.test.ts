@@ -14,6 +14,5 @@ describe('a slow etcd', { skip: without('etcd') }, () => {
       return { store: etcd({ url: relay.url, logger: keptLog().logger }), relay }
     },
     write: /kv\/txn/,
-    ttl: 10_000,
   })
 })

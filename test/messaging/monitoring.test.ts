@@ -37,7 +37,10 @@ test('lists the links of the serving process, and those to one member', async (t
   }
   assert.deepEqual([link, others], [{ ...expected, queuedBytes: 0, pending: 0, error: null }, []])
   assert.ok(sentBytes > 10_000 && receivedBytes > 0)
-  assert.equal((await eventually('the member is listed', () => linksAt('members/two'))).length, 1)
+  await eventually(
+    'the member is listed with its link',
+    async () => (await linksAt('members/two'))?.length === 1,
+  )
   assert.deepEqual(await linksAt('members/one'), [])
 })
 

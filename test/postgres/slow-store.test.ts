@@ -22,6 +22,5 @@ describe('a slow PostgreSQL', { skip: WITHOUT_POSTGRES }, () => {
       return { store: open(t, relay.url).store, relay }
     },
     write: /SET data =/,
-    ttl: 10_000,
   })
 })

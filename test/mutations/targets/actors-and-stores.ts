@@ -40,3 +40,8 @@ export const STORES: Area = {
   /** Without the tests that start servers. */
   tests: ['test/unit/stores/'],
 }
+
+export const LIFECYCLE: Area = {
+  sources: ['src/cluster/lifecycle.ts'],
+  tests: ['test/unit/cluster/lifecycle.test.ts', 'test/unit/stores/lead/leading.test.ts'],
+}

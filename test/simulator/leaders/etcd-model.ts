@@ -1,5 +1,5 @@
 /**
- * etcd as a state machine, as far as `lead()` uses it: keys with revisions, leases, transactions,
+ * etcd as a state machine, as far as Folkmoot uses it: keys with revisions, leases, transactions,
  * watches, and tokens that are old when users change.
  */
 import {
@@ -57,8 +57,11 @@ export class EtcdModel implements StoreModel {
         if (!this.#leases.has(lease)) return NO_LEASE
         this.#end(lease)
         return ok({ header })
+      case '/v3/kv/put':
+        this.#put(textAt(body, 'key'), textAt(body, 'value'), textAt(body, 'lease'))
+        return ok({ header })
       case '/v3/kv/range':
-        return ok({ header, kvs: this.#shown(textAt(body, 'key')) })
+        return ok({ header, kvs: this.#keysIn(body).flatMap((key) => this.#shown(key)) })
       case '/v3/watch': {
         const after = integerAt(body, 'create_request', 'start_revision')
         const deletedAt = this.#deletedAt.get(textAt(body, 'create_request', 'key')) ?? 0n
@@ -119,6 +122,12 @@ export class EtcdModel implements StoreModel {
       this.#entries.delete(key)
       this.#deletedAt.set(key, this.#revision)
     }
+  }
+
+  #keysIn(range: unknown): string[] {
+    const [first, end] = [textAt(range, 'key'), textAt(range, 'range_end')]
+    if (end === '') return [first]
+    return [...this.#entries.keys()].filter((key) => atob(key) >= atob(first) && atob(key) < atob(end))
   }
 
   #shown(key: string): object[] {

@@ -5,31 +5,39 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Leading, Term } from 'folkmoot/etcd'
 import { eventually } from '../eventually.ts'
 import { tolerantMember } from '../members.ts'
-import { assertTermsLast, campaign, hasPassed, namesOf } from './lost-server.ts'
+import { IS_RELEASE } from '../scale.ts'
+import { assertTermsLast, campaign, hasPassed, namesOf, TTL_MS } from './lost-server.ts'
 import type { Relay } from './relay.ts'
+
+/**
+ * Beside other tests, a process may not get the CPU time for 90 renewals a second. So the `ttl` and all
+ * delays are longer by this factor, which keeps the number of requests in flight.
+ */
+const STRETCH = IS_RELEASE ? 1 : 3
+const ttl = STRETCH * TTL_MS
+const [WRITE_MS, RESPONSE_MS, CHECKPOINT_INTERVAL_MS] = [1_500, 500, 2_000].map((ms) => STRETCH * ms)
+const PATIENT = { within: 90_000 }
 
 export interface SlowStore {
   /** Returns a new client, and the relay through which it reaches the store. */
   connect(t: TestContext): Promise<{ store: Leading; relay: Relay }>
   /** Matches the request of a term's write. */
   readonly write: RegExp
-  /** The store's default. */
-  readonly ttl: number
 }
 
-export function testSlowStore({ connect, write, ttl }: SlowStore): void {
-  test('200 jobs keep their terms while writes take 1.5 s', async (t) => {
+export function testSlowStore({ connect, write }: SlowStore): void {
+  test(`200 jobs keep their terms while writes take ${WRITE_MS} ms`, async (t) => {
     const { store, relay } = await connect(t)
     const names = namesOf(200).map((name) => `writing/${name}`)
     const { terms, resign } = await campaign(t, store, names, { ttl })
-    await eventually('all terms have begun', () => terms.length >= names.length)
-    relay.delayOf = (request) => (write.test(request) ? 1_500 : 0)
+    await eventually('all terms have begun', () => terms.length >= names.length, PATIENT)
+    relay.delayOf = (request) => (write.test(request) ? WRITE_MS : 0)
     let written = 0
     const writeCheckpoints = async (term: Term) => {
       for (;;) {
         await term.write({ checkpoint: String(written) })
         written += 1
-        await sleep(2_000, undefined, { signal: term.signal })
+        await sleep(CHECKPOINT_INTERVAL_MS, undefined, { signal: term.signal })
       }
     }
     for (const term of terms) writeCheckpoints(term).catch(() => undefined)
@@ -40,14 +48,15 @@ export function testSlowStore({ connect, write, ttl }: SlowStore): void {
     await resign()
   })
 
-  test('300 free names are led while each response takes 500 ms', async (t) => {
+  test(`300 free names are led while each response takes ${RESPONSE_MS} ms`, async (t) => {
     const { store, relay } = await connect(t)
-    relay.delayOf = () => 500
+    relay.delayOf = () => RESPONSE_MS
     const startedAt = performance.now()
     const { terms, resign } = await campaign(t, store, namesOf(300), { ttl })
     await eventually(
       () => `all terms have begun, not ${terms.length}`,
       () => terms.length >= 300,
+      PATIENT,
     )
     t.diagnostic(`after ${Math.round(performance.now() - startedAt)} ms`)
     await assertTermsLast(terms, hasPassed(ttl))

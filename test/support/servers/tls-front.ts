@@ -1,4 +1,4 @@
-/** A proxy that adds TLS to a server of the test, and a test of the option `tls` for etcd and Consul. */
+/** A proxy that adds TLS to a server of the test, and tests of the option `tls` for etcd and Consul. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
@@ -6,9 +6,13 @@ import { pipeline } from 'node:stream'
 import { createServer, type TlsOptions } from 'node:tls'
 import type { Certificates, Leading } from 'folkmoot/etcd'
 import { eventually } from '../eventually.ts'
+import { IS_RELEASE } from '../scale.ts'
 import { createCertificate } from './certificates.ts'
 import { campaign, namesOf } from './lost-server.ts'
 import type { Scope } from './programs.ts'
+
+/** Beside other tests, 300 terms may not get the CPU time for their renewals within a usual `ttl`. */
+const TTL_MS = IS_RELEASE ? 15_000 : 60_000
 
 interface TlsFront {
   readonly url: string
@@ -40,24 +44,26 @@ async function tlsFrontOf(t: Scope, serverUrl: string, options: TlsOptions): Pro
   }
 }
 
-/** Leads 300 names over TLS, and one more after `tls.ca` was replaced. */
-export async function testReplacedAuthority(
-  t: Scope,
-  serverUrl: string,
-  open: (options: { url: string; tls: Certificates }) => Leading,
-): Promise<void> {
+type Open = (options: { url: string; tls: Certificates }) => Leading
+
+export async function testReplacedAuthority(t: Scope, serverUrl: string, open: Open): Promise<void> {
   const [first, second] = [createCertificate('store'), createCertificate('store')]
   const { url, rotate } = await tlsFrontOf(t, serverUrl, first)
   const tls = { ca: first.cert }
   const store = open({ url, tls })
-  const { terms, resign } = await campaign(
-    t,
-    store,
-    namesOf(300).map((name) => `tls/${name}`),
-  )
-  await eventually('all terms have begun', () => terms.length >= 300)
-  await resign()
+  await store.lead('rotated', () => undefined)
   tls.ca = second.cert
   rotate(second)
   assert.equal(await store.lead('rotated', () => 'led', { signal: AbortSignal.timeout(30_000) }), 'led')
+}
+
+export async function testManyNamesOverTls(t: Scope, serverUrl: string, open: Open): Promise<void> {
+  const certificate = createCertificate('store')
+  const { url } = await tlsFrontOf(t, serverUrl, certificate)
+  const names = namesOf(300).map((name) => `tls/${name}`)
+  const { terms, resign } = await campaign(t, open({ url, tls: { ca: certificate.cert } }), names, {
+    ttl: TTL_MS,
+  })
+  await eventually('all terms have begun', () => terms.length >= names.length)
+  await resign()
 }

@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EVENT } from '../../../../src/mail/event-records.ts'
+import { SeededRandom } from '../../../../src/util/random.ts'
 import { LoneSnapshot, memberEvents, PATH, userEvents } from '../../../support/actors/snapshot-alone.ts'
 import fc from '../../../support/fast-check.ts'
 import { utf8 } from '../../../support/text.ts'
@@ -196,6 +197,26 @@ test('appends everything when the file cannot be replaced', () => {
   assert.equal(clocks.event, 8)
   assert.deepEqual(addresses(alive), { foo: '127.0.0.1:5000' })
 })
+
+for (const seed of [1, 2, 3, 4, 5])
+  test(`keeps the order of its lines when a compaction fails on a slow disk: seed ${seed}`, () => {
+    const [lone, random] = [new LoneSnapshot(seed), new SeededRandom(seed)]
+    // A few more lines make the file long enough for a compaction.
+    lone.disk.write(PATH, utf8(`#${'-'.repeat(131_000)}\n`))
+    lone.restart()
+    lone.disk.mode = 'no-new-files'
+    // Each member leaves when the next one joins, so a line that is out of order brings one back.
+    for (let n = 1; n <= 40; n++) {
+      lone.disk.delay = 100 + random.below(400)
+      lone.snapshot.addEvents(
+        memberEvents([EVENT.memberLeave, `m${n - 1}`, 1], [EVENT.memberJoin, `m${n}`, 1]),
+      )
+      lone.run(20 + random.below(60))
+    }
+    lone.run(5_000)
+    assert.equal(lone.errors.length, 1)
+    assert.deepEqual(addresses(lone.restart().alive), { m40: '127.0.0.1:5000' })
+  })
 
 test('loses no member while the disk is stuck', () => {
   const lone = new LoneSnapshot()

@@ -95,12 +95,25 @@ test('services are checked, and the error names what is wrong', () => {
   const wrong: [unknown, RegExp][] = [
     ['shop', /must be a list/],
     [[{}], /needs a name/],
+    ...Object.entries({ id: ['', 5], port: [-1, 1.5, '80'], address: [5], tags: ['v2', [5]] }).flatMap(
+      ([field, values]) =>
+        values.map((value): [unknown, RegExp] => [
+          [{ name: 'shop', [field]: value }],
+          new RegExp(`the ${field} of`),
+        ]),
+    ),
     [[{ name: 'shop', port: 70_000 }], /port of the service shop must be/],
     [[{ name: 'shop', prot: 80 }], /prot of the service shop must be omitted/],
     [[{ name: 'shop' }, { name: 'shop' }], /two services have the id "shop"/],
   ]
   for (const [services, message] of wrong)
     assert.throws(() => validateServices('consul', services), { message })
+})
+
+test('accepts the highest port, and only a known status with a text', () => {
+  assert.equal(validateServices('consul', [{ name: 'shop', port: 65_535 }])[0].Port, 65_535)
+  assert.throws(() => validateHealth('fine', ''), /the status must be/)
+  assert.throws(() => validateHealth('passing', 5), /the note must be/)
 })
 
 test('warns of services that DNS does not find', () => {

@@ -11,6 +11,7 @@ test('reads the variables of the tools of Consul as they do', () => {
     'https://consul:8501',
   ])
   assert.deepEqual(urlsOf({ CONSUL_HTTP_ADDR: 'https://consul:8501' }), ['https://consul:8501'])
+  assert.deepEqual(urlsOf({ CONSUL_HTTP_ADDR: 'http://consul:8500' }), ['http://consul:8500'])
   // The token would go over the network in plain text otherwise.
   const secure = { CONSUL_HTTP_ADDR: 'http://consul:8501', CONSUL_HTTP_SSL: 'true' }
   assert.deepEqual(urlsOf(secure), ['https://consul:8501'])

@@ -3,9 +3,10 @@ import assert from 'node:assert/strict'
 import { mock, test } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { InvalidArgument } from '../../../../src/errors/errors.ts'
-import { TermOver } from '../../../../src/errors/stores.ts'
+import { StoreRefused, StoreUnavailable, TermOver } from '../../../../src/errors/stores.ts'
 import type { Changes, Clock, Lock } from '../../../../src/stores/lead/lock.ts'
 import { ActiveTerm, type Term } from '../../../../src/stores/lead/term.ts'
+import { VirtualTime } from '../virtual-time.ts'
 
 const TTL_MS = 9_000
 const STEP_MS = 100
@@ -110,4 +111,51 @@ test('writes are refused while 64 MiB wait, and accepted again afterwards', asyn
   await assert.rejects(write({ row: '' }), InvalidArgument)
   await large
   await write({ row: '' })
+})
+
+test('renews three times in a ttl, and sooner after an error, until the store ends the session', async (t) => {
+  const time = new VirtualTime(t)
+  const sentAt: number[] = []
+  const renew: Lock['renew'] = async () => {
+    sentAt.push(time.elapsed)
+    await time.sleep(100)
+    if (sentAt.length === 2) throw new StoreUnavailable('store', [])
+    return sentAt.length < 4 ? 'renewed' : 'ended'
+  }
+  const { check } = startTerm(time, { renew }).publicTerm
+  await time.advance(10_000)
+  assert.deepEqual(sentAt, [3_000, 6_000, 6_550, 9_550])
+  assert.throws(check, /the store has ended the session/)
+})
+
+test('a term lasts for nine tenths of the ttl after its renewal has left the queue', async (t) => {
+  const time = new VirtualTime(t)
+  const renew: Lock['renew'] = async (_session, queueing) => {
+    await time.sleep(time.elapsed === 3_000 ? 2_000 : 10 * TTL_MS)
+    queueing?.onSent?.()
+    await time.sleep(500)
+    return 'renewed'
+  }
+  const { signal } = startTerm(time, { renew }).publicTerm
+  await time.until(() => signal.aborted)
+  assert.equal(time.elapsed, 5_000 + 8_100)
+  assert.match(signal.reason.message, /not renewed within 8100 ms/)
+})
+
+test('repeats a write during an outage until the term ends, but not after a refusal', async (t) => {
+  const time = new VirtualTime(t)
+  const errors = [new StoreRefused('store', 'a write', 403, '')]
+  const write = mock.fn(() => Promise.reject(errors.pop() ?? new StoreUnavailable('store', [])))
+  const term = startTerm(time, { write }).publicTerm
+  await assert.rejects(time.settled(term.write({ row: '1' })), StoreRefused)
+  await assert.rejects(time.settled(term.write({ row: '1' })), TermOver)
+  assert.equal(write.mock.callCount(), 1 + 18)
+})
+
+test('a write has 1 to 60 keys, with strings or null', async () => {
+  const { write } = recordingTerm()
+  const keys = (length: number) => Object.fromEntries(Array.from({ length }, (_, n) => [n, null]))
+  await write(keys(60))
+  for (const changes of [keys(61), null, 'text', { '': 'value' }, { row: 1 }])
+    await assert.rejects(Reflect.apply(write, undefined, [changes]), InvalidArgument)
 })

@@ -2,7 +2,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Batches } from '../../../../src/stores/postgres/batches.ts'
+import { Database } from '../../../../src/stores/postgres/database.ts'
 import { eventually } from '../../../support/eventually.ts'
+import { VirtualTime } from '../virtual-time.ts'
 
 const HOUR_MS = 3_600_000
 const item = (name: string, timeout = HOUR_MS) => ({ name, timeout })
@@ -85,4 +87,39 @@ test('never sends a batch whose callers have all given up', async () => {
   await assert.rejects(batches.add(item('b'), caller.signal), ABORTED)
   void batches.add(item('c'))
   assert.deepEqual((await statement(0)).names, ['c'])
+})
+
+test('collects items for its window, and during a statement for a quarter of the shortest timeout', async (t) => {
+  const time = new VirtualTime(t)
+  const sentAt: number[] = []
+  const batches = new Batches(5, async (items) => {
+    sentAt.push(time.elapsed)
+    await time.sleep(1_000)
+    return [...items]
+  })
+  for (const [at, timeout] of [
+    [1, 400],
+    [4, 400],
+    [10, 800],
+    [20, 400],
+    [30, 800],
+    [200, 400],
+    [2_000, 400],
+  ])
+    time.start(at, () => void batches.add({ timeout }))
+  await time.advance(4_000)
+  assert.deepEqual(sentAt, [6, 120, 300, 2_005])
+})
+
+test('splits a batch until it has found the item that the database refuses', async () => {
+  const connect = () => Promise.reject(Object.assign(new Error('invalid byte'), { code: '22021' }))
+  const database = new Database({ totalCount: 0, waitingCount: 0, connect, on: () => undefined }, undefined)
+  const batches = new Batches<ReturnType<typeof item>, string>(0, async (items) => {
+    const names = items.map(({ name }) => name)
+    if (names.includes('b'))
+      await database.ask({ purpose: '', text: '', values: [], timeout: HOUR_MS, create: '' })
+    return names
+  })
+  const results = ['a', 'b', 'c'].map((name) => batches.add(item(name)).catch((error: Error) => error.name))
+  assert.deepEqual(await Promise.all(results), ['a', 'StoreRefused', 'c'])
 })
