@@ -6,7 +6,6 @@ import { tolerantMember } from '../support/members.ts'
 import { ConsulAgent } from '../support/servers/consul-server.ts'
 import { keptLog } from '../support/servers/fake-store.ts'
 import { without } from '../support/servers/programs.ts'
-import { relayTo } from '../support/servers/relay.ts'
 import { testSlowStore } from '../support/servers/slow-store.ts'
 import { testManyNamesOverTls, testReplacedAuthority } from '../support/servers/tls-front.ts'
 import { suiteScope } from '../support/suite-scope.ts'
@@ -22,10 +21,8 @@ describe('Consul behind a proxy', { skip: without('consul') }, () => {
   })
 
   testSlowStore({
-    async connect(t) {
-      const relay = await relayTo(t, agent.url)
-      return { store: consul(cluster, { url: relay.url, logger }), relay }
-    },
+    start: async () => agent.url,
+    connect: (_t, url) => consul(cluster, { url, logger }),
     write: /v1\/txn/,
   })
 

@@ -1,7 +1,6 @@
 /** A real PostgreSQL that responds slowly or not at all. */
 import { before, describe } from 'node:test'
 import { PostgresServer, sql, WITHOUT_POSTGRES } from '../support/servers/postgres-server.ts'
-import { relayTo } from '../support/servers/relay.ts'
 import { testSlowStore } from '../support/servers/slow-store.ts'
 import { suiteScope } from '../support/suite-scope.ts'
 import { MIGRATION } from './migration.ts'
@@ -15,12 +14,12 @@ describe('a slow PostgreSQL', { skip: WITHOUT_POSTGRES }, () => {
   })
 
   testSlowStore({
-    async connect(t) {
+    async start() {
       const url = server.url(await server.database())
       await sql(url, MIGRATION)
-      const relay = await relayTo(t, url)
-      return { store: open(t, relay.url).store, relay }
+      return url
     },
+    connect: (t, url) => open(t, url).store,
     write: /SET data =/,
   })
 })

@@ -38,7 +38,6 @@ export class EtcdClient {
       urls: urls.flatMap((url) => addressesIn(url, tls === undefined ? 'http' : 'https')),
       example: EXAMPLE_URL,
       limits: ETCD_LIMITS,
-      maxIdleConnections: ETCD_LIMITS.slots,
       tls,
       logger,
     })

@@ -7,7 +7,8 @@ import { eventually } from '../eventually.ts'
 import { tolerantMember } from '../members.ts'
 import { IS_RELEASE } from '../scale.ts'
 import { assertTermsLast, campaign, hasPassed, namesOf, TTL_MS } from './lost-server.ts'
-import type { Relay } from './relay.ts'
+import { relayTo } from './relay.ts'
+import { startRelayThread } from './relay-thread.ts'
 
 /**
  * Beside other tests, a process may not get the CPU time for 90 renewals a second. So the `ttl` and all
@@ -19,19 +20,21 @@ const [WRITE_MS, RESPONSE_MS, CHECKPOINT_INTERVAL_MS] = [1_500, 500, 2_000].map(
 const PATIENT = { within: 90_000 }
 
 export interface SlowStore {
-  /** Returns a new client, and the relay through which it reaches the store. */
-  connect(t: TestContext): Promise<{ store: Leading; relay: Relay }>
+  /** Returns the URL of a server. */
+  start(t: TestContext): Promise<string>
+  connect(t: TestContext, url: string): Leading
   /** Matches the request of a term's write. */
   readonly write: RegExp
 }
 
-export function testSlowStore({ connect, write }: SlowStore): void {
+export function testSlowStore({ start, connect, write }: SlowStore): void {
   test(`200 jobs keep their terms while writes take ${WRITE_MS} ms`, async (t) => {
-    const { store, relay } = await connect(t)
+    const relay = await startRelayThread(t, await start(t))
+    const store = connect(t, relay.url)
     const names = namesOf(200).map((name) => `writing/${name}`)
     const { terms, resign } = await campaign(t, store, names, { ttl })
     await eventually('all terms have begun', () => terms.length >= names.length, PATIENT)
-    relay.delayOf = (request) => (write.test(request) ? WRITE_MS : 0)
+    await relay.setDelay(WRITE_MS, write)
     let written = 0
     const writeCheckpoints = async (term: Term) => {
       for (;;) {
@@ -44,13 +47,14 @@ export function testSlowStore({ connect, write }: SlowStore): void {
     const hasOutlastedTtl = hasPassed(1.5 * ttl)
     await assertTermsLast(terms, () => hasOutlastedTtl() && written >= 50)
     t.diagnostic(`${written} writes`)
-    relay.delayOf = () => 0
+    await relay.setDelay(0)
     await resign()
   })
 
   test(`300 free names are led while each response takes ${RESPONSE_MS} ms`, async (t) => {
-    const { store, relay } = await connect(t)
-    relay.delayOf = () => RESPONSE_MS
+    const relay = await startRelayThread(t, await start(t))
+    const store = connect(t, relay.url)
+    await relay.setDelay(RESPONSE_MS)
     const startedAt = performance.now()
     const { terms, resign } = await campaign(t, store, namesOf(300), { ttl })
     await eventually(
@@ -60,12 +64,13 @@ export function testSlowStore({ connect, write }: SlowStore): void {
     )
     t.diagnostic(`after ${Math.round(performance.now() - startedAt)} ms`)
     await assertTermsLast(terms, hasPassed(ttl))
-    relay.delayOf = () => 0
+    await relay.setDelay(0)
     await resign()
   })
 
   test('a waiting candidate drains while the store is silent', async (t) => {
-    const { store, relay } = await connect(t)
+    const relay = await relayTo(t, await start(t))
+    const store = connect(t, relay.url)
     const cluster = await tolerantMember(t)
     let hasAsked = false
     relay.losesResponse = () => {
