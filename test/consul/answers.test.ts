@@ -78,14 +78,15 @@ describe('answers of Consul', { concurrency: 2 }, () => {
     assert.deepEqual(lines, [])
   })
 
-  test('candidates of several names query the prefix that these share', async (t) => {
+  test('candidates beyond the first four query the prefix that these share', async (t) => {
     const answer = model()
     const prefixes = new Set<string>()
     const url = await standIn(t, (asked) => {
       if (asked.path.includes('&index=')) prefixes.add(asked.path.replace(/\?.*/, ''))
       return answer(asked)
     })
-    const names = ['shop/.a😀', 'shop/.a😁', 'shop/.b']
+    const first = ['1', '2', '3', '4']
+    const names = [...first, 'shop/.a😀', 'shop/.a😁', 'shop/.b']
     const holder = await campaign(t, await nodeOf(t, { url }), names)
     await eventually('all are held', () => holder.terms.length === names.length)
     const candidate = await nodeOf(t, { url })
@@ -96,7 +97,7 @@ describe('answers of Consul', { concurrency: 2 }, () => {
     }
     assert.deepEqual(
       [...prefixes].map(decodeURIComponent),
-      ['shop/.a😀', 'shop/.a', 'shop/'].map((prefix) => `/v1/kv/folkmoot/lead/${prefix}`),
+      [...first, 'shop/.a😀', 'shop/.a', 'shop/'].map((prefix) => `/v1/kv/folkmoot/lead/${prefix}`),
     )
     await holder.resign()
     assert.deepEqual(await Promise.all(leads), names)
