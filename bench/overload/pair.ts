@@ -1,11 +1,12 @@
-/** A responder and its caller, each in a process, and their broker if the system has one. */
+/** A responder and its caller, each in a process, and the broker and the database if they need one. */
 import { type ChildProcess, fork } from 'node:child_process'
 import { isBroker, startBroker } from '../../test/support/processes/brokers.ts'
 import { Calls, kill, killAtExit } from '../../test/support/processes/child-process.ts'
 import { cpuOf, memoryOf } from '../../test/support/processes/process-cost.ts'
 import { PREVIOUS_RELEASE, releasedLibrary } from '../../test/support/released.ts'
+import { PostgresServer } from '../../test/support/servers/postgres-server.ts'
 import type { SystemName } from './clients.ts'
-import type { HandlerName } from './handlers.ts'
+import { type HandlerName, needsPostgres } from './handlers.ts'
 import type { OverloadFunctions } from './program.ts'
 
 export interface Pair {
@@ -30,12 +31,22 @@ export async function withPair<Value>(
   const start = () => fork(new URL('./program.js', import.meta.url), { env, serialization: 'advanced' })
   const children: ChildProcess[] = [start(), start()]
   children.forEach(killAtExit)
+  const cleanUps: (() => unknown)[] = []
   try {
     const [responder, caller] = children.map((child) => new Calls<OverloadFunctions>(child, system))
     await Promise.all([responder.ready, caller.ready])
     const broker = isBroker(system) ? await startBroker(system) : undefined
     if (broker !== undefined) children.push(broker.child)
-    const { port, healthPort, pagePort } = await responder.call('serve', system, handler, broker?.port ?? 0)
+    const database = needsPostgres(handler)
+      ? await PostgresServer.start({ after: (end) => cleanUps.push(end) })
+      : undefined
+    const { port, healthPort, pagePort } = await responder.call(
+      'serve',
+      system,
+      handler,
+      broker?.port ?? 0,
+      database?.url() ?? '',
+    )
     await caller.call('connect', system, port)
     return await use({
       system,
@@ -49,5 +60,6 @@ export async function withPair<Value>(
     // The caller ends first, since it takes a broken connection for an error.
     await kill(children[1])
     await Promise.all(children.map(kill))
+    for (const cleanUp of cleanUps) await cleanUp()
   }
 }

@@ -3,7 +3,7 @@ import { serveHealth } from '../../test/support/overload/health-check.ts'
 import { closedLoop, during, openLoop } from '../../test/support/overload/loops.ts'
 import { serveCalls } from '../../test/support/processes/child-process.ts'
 import { type Call, CLIENTS, type Outcome, type SystemName, TIMEOUT_MS } from './clients.ts'
-import { HANDLERS, type HandlerName } from './handlers.ts'
+import { HANDLERS, type Handler, type HandlerName } from './handlers.ts'
 import { servePages } from './pages.ts'
 
 /** The latencies in ms, by outcome. */
@@ -21,9 +21,11 @@ export interface Offered {
 let call: Call
 
 const functions = {
-  async serve(system: SystemName, handler: HandlerName, brokerPort: number) {
+  async serve(system: SystemName, name: HandlerName, brokerPort: number, databaseUrl: string) {
+    const handler: Handler = HANDLERS[name]
+    await handler.connect?.(databaseUrl)
     return {
-      port: await CLIENTS[system].serve(HANDLERS[handler], brokerPort),
+      port: await CLIENTS[system].serve(handler, brokerPort),
       healthPort: await serveHealth(),
       pagePort: await servePages(),
     }

@@ -2,11 +2,12 @@
 import { brokerVersion, isBroker } from '../../test/support/processes/brokers.ts'
 import type { Context, Plot, SectionResult, Table } from '../../test/support/report/report.ts'
 import { formatNumber, median, medianWithin } from '../../test/support/report/statistics.ts'
+import { HAS_POSTGRES } from '../../test/support/servers/postgres-server.ts'
 import { checkNames } from '../../test/support/usage.ts'
 import { CLIENTS, HTTP_CONNECTIONS, type SystemName, TIMEOUT_MS } from '../overload/clients.ts'
 import { type Cost, measureCost } from '../overload/cost.ts'
 import { measureGoodput, PLANS, type Trial } from '../overload/goodput.ts'
-import { HANDLERS, type HandlerName } from '../overload/handlers.ts'
+import { HANDLERS, type HandlerName, needsPostgres } from '../overload/handlers.ts'
 import { PAGE_MS } from '../overload/pages.ts'
 
 const SYSTEMS: readonly SystemName[] = ['Folkmoot', 'previous', '0.5.0', 'HTTP', 'NATS']
@@ -15,6 +16,10 @@ const COSTLY: Record<string, { handler: HandlerName; pageClients?: readonly numb
   compute: { handler: 'compute' },
   await: { handler: 'await' },
   pool: { handler: 'pool' },
+  uneven: { handler: 'uneven' },
+  'uneven-limited': { handler: 'uneven-limited' },
+  postgres: { handler: 'postgres' },
+  'postgres-limited': { handler: 'postgres-limited' },
   'compute-http': { handler: 'compute', pageClients: [4, 40] },
   'await-http': { handler: 'await', pageClients: [4, 40] },
 }
@@ -87,12 +92,13 @@ export async function run({ size, rows, systems, withRelease, log, keep }: Conte
   const summary: Table['rows'] = []
   const result: SectionResult = {
     title: 'Overload',
-    method: `One process sends requests of 200 bytes at a fixed rate, and gives up on each after ${TIMEOUT_MS} ms. Goodput is the rate of responses that arrive in time, in ${plan.windowMs} ms after an overload has lasted ${plan.settleMs} ms. The capacity is the rate of the fastest system in a closed loop. HTTP clients request one page of ${PAGE_MS} ms after another from the responder, and the capacity is measured without them. Folkmoot has \`concurrency\` for the pool, and no other option. The peers have no load shedding added: \`node:http\` with ${HTTP_CONNECTIONS} connections of undici, and nats-server ${brokerVersion('NATS') ?? '(not installed)'} with \`request()\`.`,
+    method: `One process sends requests of 200 bytes at a fixed rate, and gives up on each after ${TIMEOUT_MS} ms. Goodput is the rate of responses that arrive in time, in ${plan.windowMs} ms after an overload has lasted ${plan.settleMs} ms. The capacity is the rate of the fastest system in a closed loop. HTTP clients request one page of ${PAGE_MS} ms after another from the responder, and the capacity is measured without them. Folkmoot has \`concurrency\` for the imitated pool and where a title says so, and no other option. The peers have no load shedding added: \`node:http\` with ${HTTP_CONNECTIONS} connections of undici, and nats-server ${brokerVersion('NATS') ?? '(not installed)'} with \`request()\`.`,
     tables: [],
     plots: [],
     summary,
   }
   for (const [row, { handler, pageClients = [0] }] of Object.entries(COSTLY)) {
+    if (needsPostgres(handler) && !HAS_POSTGRES) continue
     for (const clients of isChosen(row) ? pageClients : []) {
       const pages = clients === 0 ? '' : `, beside ${clients} HTTP clients`
       const subject = `handler that ${HANDLERS[handler].title}${pages}`

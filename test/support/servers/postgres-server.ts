@@ -19,10 +19,12 @@ const ACCESS = 'host all guarded 127.0.0.0/8 scram-sha-256\nhost all all 127.0.0
 const newest = existsSync(VERSIONS) ? Math.max(...readdirSync(VERSIONS).map(Number)) : 0
 const programOf = (name: string) => join(VERSIONS, String(newest), 'bin', name)
 
+export const HAS_POSTGRES = existsSync(programOf('postgres'))
+
 /** The `skip` option of a test that needs these servers. In CI a missing one is a failure. */
 export const WITHOUT_POSTGRES =
   !IS_CI &&
-  !(existsSync(programOf('postgres')) && existsSync(PGBOUNCER)) &&
+  !(HAS_POSTGRES && existsSync(PGBOUNCER)) &&
   'postgresql or pgbouncer is not installed: their tests were SKIPPED'
 
 /** Neither server runs as root. */
