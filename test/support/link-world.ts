@@ -320,6 +320,7 @@ export class LinkProcess {
   readonly log: string[] = []
   readonly failures: [topic: string, reason: string, error: unknown][] = []
   readonly stuck: [topic: string, source: string, runningHandlers: number][] = []
+  readonly overloaded: string[] = []
   readonly probed: string[] = []
   readonly timers = new Set<unknown>()
   onLost: (source: string) => unknown = () => this.log.push('lost')
@@ -371,6 +372,7 @@ export class LinkProcess {
       subscribersChanged: () => undefined,
       handlerFailed: (topic, reason, error) => this.failures.push([topic, reason, error]),
       topicStuck: (...warning) => this.stuck.push(warning),
+      topicOverloaded: (topic, { kind }) => this.overloaded.push(`${topic}: ${kind}`),
       ...world.environment,
     })
   }

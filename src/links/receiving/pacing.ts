@@ -10,11 +10,17 @@
  * - Harm is already done: the turn has made requests finish too late, or it has taken a second. This is only a
  *   suspicion, which ends unless the next turns are as long as the estimates predict.
  *
+ * One sudden gap in a steady load is probably a pause of the process. On a busy thread, the suspicion that
+ * follows it lets calls start faster than they had been finishing, so their backlog only shrinks. It does not
+ * let the whole backlog start at once, since that would block the thread again if the handlers do compute.
+ *
  * Each start is then charged the estimate of its subscription. The estimates fade until the next long turn.
  * If calls differ in cost, only a part of their work is visible. That part is too weak a sign to start
  * the pacing, but it renews the estimates.
  */
+import { BlockSigns, QueueSigns } from './overload-signs.ts'
 import type { Timed } from './shedding.ts'
+import { type Pause, UsualLoad } from './usual-load.ts'
 
 /** Visible work of this length starts the pacing. This much estimated work may then start at once. */
 export const LONG_TURN_MS = 50
@@ -54,6 +60,10 @@ const MIN_SAMPLE_CALLS = 0.1
 
 /** The recent calls of one subscription, while the thread has been busy. */
 export class CallSample {
+  readonly queue = new QueueSigns()
+  running = 0
+  /** The most calls that have run at once in this turn. */
+  peakRunning = 0
   started = 0
   finished = 0
   /** The sum of the gaps before their ends, and the last two of these gaps. */
@@ -66,7 +76,29 @@ export class CallSample {
   }
 }
 
+interface Suspicion {
+  turns: number
+  shortestMs: number
+  /** Set if the harmful turn looked like a pause of a busy process. */
+  readonly pause: Pause | undefined
+}
+
+/**
+ * Whether to work off the backlog of a pause at the usual rate. A thread with idle time does not need that,
+ * since its short turns end a wrong suspicion.
+ */
+function canCatchUp(pause: Pause | undefined): boolean {
+  return pause?.fitsDeadlines === true && pause.usualTurnMs >= SHORT_TURN_MS
+}
+
+/** The estimate at which calls start as fast as they finished before a pause. They start once in a turn. */
+function costBefore({ callsPerMs, usualTurnMs }: Pause): number {
+  return LONG_TURN_MS / (callsPerMs * Math.max(LONG_TURN_MS, usualTurnMs))
+}
+
 export class Pacing {
+  readonly blocks = new BlockSigns()
+  readonly #usual = new UsualLoad()
   readonly #samples = new Set<CallSample>()
   /** The estimate for one call, by subscription. Subscriptions with few calls share the default. */
   readonly #costsMs = new Map<CallSample, number>()
@@ -74,7 +106,7 @@ export class Pacing {
   /** 0 while nothing is paced. */
   #weight = 0
   /** The turns since handlers were suspected. Undefined if their work is visible, or nothing is paced. */
-  #suspicion: { turns: number; shortestMs: number } | undefined
+  #suspicion: Suspicion | undefined
   /** What handlers may do in a turn beyond `LONG_TURN_MS`, because the last turn had other work. */
   #extraMs = 0
   /** When the thread will have done the work that was started, if the estimates are right. */
@@ -112,6 +144,8 @@ export class Pacing {
   onStarted(sample: CallSample, now: number): void {
     if (sample.calls === 0) this.#samples.add(sample)
     sample.started += 1
+    sample.running += 1
+    sample.peakRunning = Math.max(sample.peakRunning, sample.running)
     this.#running += 1
     this.#lastCallAt = now
     if (this.#weight === 0) return
@@ -124,12 +158,14 @@ export class Pacing {
     this.#running -= 1
     this.#lastCallAt = this.#lastFinishAt = now
     this.#turn.finished += 1
+    this.#usual.onFinished(call.deadline - now)
     if (this.#weight > 0) this.#turn.estimatedMs += this.#costOf(sample)
     this.#turn.visibleMs += Math.min(gapMs, sample.lastGapMs, sample.earlierGapMs)
     const minTurnMs = MIN_LATE_TURN_FRACTION * (call.deadline - call.arrivedAt)
     if (now > call.deadline && now - this.#turn.beganAt >= minTurnMs) this.#turn.lateCalls += 1
     if (sample.calls === 0) this.#samples.add(sample)
     sample.finished += 1
+    sample.running -= 1
     sample.gapsMs += gapMs
     sample.earlierGapMs = sample.lastGapMs
     sample.lastGapMs = gapMs
@@ -143,12 +179,14 @@ export class Pacing {
   onTurn(turnMs: number, now: number): void {
     const elapsedMs = now - this.#turn.beganAt
     const isShort = turnMs < SHORT_TURN_MS
+    const wasPaced = this.#weight > 0
     const isIdleSuspicion = isShort && this.#suspicion !== undefined
     this.#weight *= 0.5 ** (elapsedMs / (isIdleSuspicion ? HALF_LIFE_MS.idleSuspicion : HALF_LIFE_MS.usual))
     const isCheaper = this.#turn.estimatedMs > OVERESTIMATE_FACTOR * Math.max(turnMs, SHORT_TURN_MS)
     if (isCheaper && this.#suspicion === undefined) this.#weight /= 2
     if (this.#weight < (this.#suspicion === undefined ? WEIGHT.last : WEIGHT.lastOfSuspicion)) this.#stop()
-    if (!isShort) this.#judge(turnMs, now)
+    if (!isShort) this.#judge(turnMs, wasPaced, now)
+    this.#usual.onTurn(turnMs, this.#turn.finished, this.#running, now)
     // Forget the samples only after two short turns: handlers that await more than once can leave
     // one short turn between long ones.
     if (isShort && this.#lastTurnMs < SHORT_TURN_MS) this.forgetCalls(now)
@@ -163,7 +201,9 @@ export class Pacing {
   }
 
   #costOf(sample: CallSample): number {
-    return this.#costsMs.get(sample) ?? this.#defaultCostMs
+    const costMs = this.#costsMs.get(sample) ?? this.#defaultCostMs
+    const pause = this.#suspicion?.pause
+    return pause === undefined ? costMs : Math.min(costMs, costBefore(pause))
   }
 
   /** The longest time in this turn, until `now`, in which no call has finished. */
@@ -171,7 +211,7 @@ export class Pacing {
     return Math.max(this.#turn.longestGapMs, now - Math.max(this.#lastFinishAt, this.#turn.beganAt))
   }
 
-  #judge(turnMs: number, now: number): void {
+  #judge(turnMs: number, wasPaced: boolean, now: number): void {
     const { finished, visibleMs, lateCalls } = this.#turn
     const otherMs = Math.max(0, turnMs - visibleMs)
     const calls = this.#running + finished
@@ -182,9 +222,15 @@ export class Pacing {
     const isHarmful =
       (lateCalls >= MIN_CALLS && turnMs >= LONG_TURN_MS) ||
       (turnMs >= HARMFUL_TURN.ms && calls >= HARMFUL_TURN.calls)
-    if (isVisible && calls >= MIN_CALLS) this.#estimate(false, now)
-    else if (this.#suspicion !== undefined) this.#testSuspicion(this.#suspicion, turnMs, now)
-    else if (isHarmful) this.#estimate(true, now)
+    const pause = this.#usual.pauseIn(turnMs, longestGapMs, calls)
+    if (isVisible && calls >= MIN_CALLS) {
+      this.#estimate(false, now)
+      this.blocks.onBlamed(this.#samples, turnMs)
+    } else if (this.#suspicion !== undefined) this.#testSuspicion(this.#suspicion, turnMs, now)
+    else if (isHarmful) this.#estimate(true, now, !wasPaced && canCatchUp(pause) ? pause : undefined)
+    if (pause !== undefined) this.blocks.onPause(longestGapMs, now)
+    if (turnMs >= LONG_TURN_MS)
+      this.blocks.onLongTurn(this.#samples, { turnMs, finished, longestGapMs, isHarmful }, now)
     // Only one gap counts as other work. The rest may be the hidden work of uneven calls, and if that
     // earned them more starts, each turn would be longer than the last.
     const extraMs = OTHER_WORK.factor * Math.min(otherMs, longestGapMs, OTHER_WORK.maxMs)
@@ -195,17 +241,24 @@ export class Pacing {
    * Tests whether the suspected handlers cause the long turns. If they do, turns grow gradually as
    * the estimates fade. A sudden jump has another cause, and ends the pacing.
    */
-  #testSuspicion(suspicion: { turns: number; shortestMs: number }, turnMs: number, now: number): void {
+  #testSuspicion(suspicion: Suspicion, turnMs: number, now: number): void {
     // The first turn still has the calls that started without pacing.
     if (suspicion.turns++ === 0) return
     suspicion.shortestMs = Math.min(suspicion.shortestMs, turnMs)
     const predictedMs = LONG_TURN_MS / this.#weight
     const grownMs = Math.max(GROWN_TURN.minMs, GROWN_TURN.factor * suspicion.shortestMs)
-    if (turnMs > UNEXPLAINED_TURN_FACTOR * predictedMs) this.#stop()
-    else if (turnMs >= grownMs) this.#estimate(true, now)
+    this.blocks.onPredicted(turnMs, predictedMs)
+    if (suspicion.pause !== undefined) {
+      // A second long turn shows that the calls do compute.
+      if (turnMs >= Math.max(grownMs, suspicion.pause.suddenMs)) this.#estimate(true, now)
+    } else if (turnMs > UNEXPLAINED_TURN_FACTOR * predictedMs) this.#stop()
+    else if (turnMs >= grownMs) {
+      this.#estimate(true, now)
+      this.blocks.onBlamed(this.#samples, turnMs)
+    }
   }
 
-  #estimate(isSuspicion: boolean, now: number): void {
+  #estimate(isSuspicion: boolean, now: number, pause?: Pause): void {
     const rare = { calls: 0, gapsMs: 0 }
     let allCalls = 0
     for (const { calls } of this.#samples) allCalls += calls
@@ -222,12 +275,13 @@ export class Pacing {
     }
     this.#defaultCostMs = sharedMs + rare.gapsMs / Math.max(1, rare.calls)
     this.#weight = WEIGHT.first
-    this.#suspicion = isSuspicion ? { turns: 0, shortestMs: Number.POSITIVE_INFINITY } : undefined
+    this.#suspicion = isSuspicion ? { turns: 0, shortestMs: Number.POSITIVE_INFINITY, pause } : undefined
   }
 
   #stop(): void {
     this.#weight = this.#workEndsAt = 0
     this.#suspicion = undefined
+    this.blocks.onUnpaced()
     this.#costsMs.clear()
   }
 
@@ -235,6 +289,7 @@ export class Pacing {
   #fadeSamples(factor: number, now: number): void {
     this.#turn = { beganAt: now, finished: 0, visibleMs: 0, estimatedMs: 0, lateCalls: 0, longestGapMs: 0 }
     for (const sample of this.#samples) {
+      sample.peakRunning = sample.running
       sample.started *= factor
       sample.finished *= factor
       sample.gapsMs *= factor

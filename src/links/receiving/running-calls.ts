@@ -11,6 +11,7 @@ import { isThenable } from '../../util/thenable.ts'
 import type { LinkContext } from '../context.ts'
 import type { Message, MessageHandler } from '../types.ts'
 import { type Call, DetachedCall, HandlerLoad, type Lane, ReceivedMessage, type Subscriber } from './call.ts'
+import { OverloadWarnings } from './overload-warnings.ts'
 import { CallSample } from './pacing.ts'
 import type { TurnBudget } from './turn-budget.ts'
 
@@ -25,6 +26,7 @@ export class RunningCalls {
   readonly scopedTopics = new BoundedSet<string>(MAX_SCOPED_TOPICS)
   readonly #context: LinkContext
   readonly #budget: TurnBudget
+  readonly #warnings: OverloadWarnings
   readonly #onRoom: (lane: Lane, hasFinished: boolean) => void
   /** Each one counts as held memory, which limits their number. */
   readonly #detached = new Set<DetachedCall>()
@@ -35,6 +37,7 @@ export class RunningCalls {
   constructor(context: LinkContext, budget: TurnBudget, onRoom: (lane: Lane, hasFinished: boolean) => void) {
     this.#context = context
     this.#budget = budget
+    this.#warnings = new OverloadWarnings(context.environment)
     this.#onRoom = onRoom
   }
 
@@ -105,6 +108,7 @@ export class RunningCalls {
     // A handler that has closed its own subscription has no load.
     const sample = subscriber.load?.sample ?? new CallSample()
     this.#budget.pacing.onStarted(sample, startedAt)
+    const runningAtStart = sample.running
     this.#budget.watch(startedAt)
     try {
       const value = await promise
@@ -115,6 +119,12 @@ export class RunningCalls {
     }
     const now = this.#context.environment.now()
     this.#budget.pacing.onFinished(sample, call, now)
+    if (subscriber.concurrency === Number.POSITIVE_INFINITY) {
+      const overload =
+        sample.queue.onFinished(call, runningAtStart, now - startedAt, now) ??
+        this.#budget.pacing.blocks.overloadOf(sample)
+      if (overload !== undefined) this.#warnings.report(call.frame.topic, overload)
+    }
     this.#countRunning(call, -1)
     subscriber.load?.remove(id, call)
     if (subscriber.isClosed && call.detached !== undefined)

@@ -254,3 +254,56 @@ test('bounds a turn of expensive handlers although the thread is busy by itself'
   assert.ok(slowestCheck() <= MAX_CHECK_MS, `${slowestCheck()} ms`)
   assert.ok(goodput(outcomes, 1_000, 3_000) >= CAPACITY / 2)
 })
+
+/** The process stands still for 1.3 s, in the middle of a steady load. */
+const pauseLater = (b: LinkProcess): void => void b.sleep(1_500).then(() => b.work(1_300))
+
+/** Clients request one page of 6 ms after another. */
+function servePages(b: LinkProcess, clients: number): void {
+  for (const _ of numbers(clients)) keepBusy(b, () => [6, 1])
+}
+
+for (const [name, waitMs, timeout, application] of [
+  ['20 HTTP clients', 200, 2_500, (b) => servePages(b, 20)],
+  ['60 HTTP clients', 200, 3_200, (b) => servePages(b, 60)],
+  ['tasks of 100 ms', 200, 2_500, (b) => keepBusy(b, () => [100, 10])],
+] satisfies [string, number, number, (b: LinkProcess) => void][])
+  test(`answers all calls that wait ${waitMs} ms although the process pauses, beside ${name}`, async () => {
+    const { world, a, b } = await service()
+    b.subscribe('work', () => b.sleep(waitMs))
+    application(b)
+    pauseLater(b)
+    const [outcomes] = await outcomesOf(world, offer(a, { perSecond: 500, seconds: 4, timeout }))
+    assert.deepEqual(resultsOf(outcomes), ['ok'])
+    assert.deepEqual(b.overloaded, [])
+  })
+
+for (const [concurrency, expected] of [
+  [undefined, ['work: blocking']],
+  [32, []],
+] as const)
+  test(`warns ${concurrency ? 'of no handler with' : 'once of a blocking handler without'} concurrency`, async () => {
+    const { world, a, b } = await service()
+    const handler = async () => {
+      await b.sleep(5)
+      b.work(10)
+      await b.sleep(5)
+    }
+    b.subscribe('work', handler, { concurrency })
+    await outcomesOf(world, offer(a, { perSecond: 200, seconds: 6 }))
+    assert.deepEqual(b.overloaded, expected)
+  })
+
+for (const [name, application] of Object.entries({
+  'tasks of up to 1.5 s': (b) => keepBusy(b, (random) => [1_500 * random ** 2, 0]),
+  'rare pauses among short tasks': (b) => keepBusy(b, (random) => [random < 0.05 ? 1_300 : 150 * random, 0]),
+  '200 HTTP clients': (b) => servePages(b, 200),
+} satisfies Record<string, (b: LinkProcess) => void>))
+  test(`does not warn of a handler whose requests are late because of ${name}`, async () => {
+    const { world, a, b } = await service()
+    b.subscribe('work', () => b.sleep(600 * randomOf(b)))
+    application(b)
+    const [outcomes] = await outcomesOf(world, offer(a, { perSecond: 100, seconds: 12 }))
+    assert.ok(resultsOf(outcomes).some((result) => result.startsWith('timeout')))
+    assert.deepEqual(b.overloaded, [])
+  })
