@@ -3,6 +3,7 @@ import { brokerVersion } from '../test/support/processes/brokers.ts'
 import { hasOwnNetwork } from '../test/support/processes/own-network.ts'
 import { MISSING_COMMITS } from '../test/support/released.ts'
 import { serfVersion } from '../test/support/report/machine.ts'
+import { HAS_POSTGRES } from '../test/support/servers/postgres-server.ts'
 import { hasFirewall } from './large/firewall.ts'
 import { hasSerfLibrary } from './members/serf-library-process.ts'
 
@@ -12,6 +13,7 @@ export const REQUIREMENTS = {
   Go: { isMet: () => hasSerfLibrary, remedy: 'install golang-go and golang-github-hashicorp-serf-dev' },
   Redis: { isMet: () => brokerVersion('Redis') !== undefined, remedy: 'install redis-server' },
   NATS: { isMet: () => brokerVersion('NATS') !== undefined, remedy: 'install nats-server' },
+  PostgreSQL: { isMet: () => HAS_POSTGRES, remedy: 'install postgresql' },
   namespaces: {
     isMet: hasOwnNetwork,
     remedy: 'install iproute2 and allow user namespaces, to count traffic',

@@ -71,8 +71,8 @@ export const SECTIONS: readonly Section[] = [
   {
     name: 'overload',
     about: 'goodput at up to ten times the capacity',
-    minutes: 13,
-    uses: ['NATS'],
+    minutes: 21,
+    uses: ['NATS', 'PostgreSQL'],
     overview: { minutes: 1, settings: { rows: ['compute'], systems: ['Folkmoot', 'HTTP', 'NATS'] } },
     load: () => import('./sections/overload.ts'),
   },
