@@ -12,12 +12,15 @@ export type RequestFailure =
   | 'timeout'
   | 'threw'
 
+const USE_TAG_FILTER =
+  'To select only the members of your service, give them a tag and pass the filter { tags } to owner() or pick()'
+
 const EXPLANATIONS: Readonly<Record<RequestFailure, string>> = {
   'not-alive': 'the member or process is not alive',
-  'no-links': 'the member is an agent or an older version',
+  'no-links': `the member is an agent or an older version. ${USE_TAG_FILTER}`,
   unreachable: 'no link could be opened',
   full: 'a queue is full',
-  'no-subscriber': 'the member does not subscribe to the topic',
+  'no-subscriber': `the member does not subscribe to the topic. ${USE_TAG_FILTER}`,
   broken: 'the link was closed',
   timeout: 'no response in time',
   threw: 'the handler threw',
