@@ -3,8 +3,9 @@
  * or lost, and the receiver what may still arrive.
  */
 
+import { printable } from '../util/printable.ts'
 import { NEVER } from '../util/time.ts'
-import type { LinkContext } from './context.ts'
+import type { LinkContext, Loss } from './context.ts'
 import type { Receiver } from './receiving/receiver.ts'
 import type { Sender } from './sending/sender.ts'
 
@@ -12,7 +13,10 @@ import type { Sender } from './sending/sender.ts'
 const SEND_TIMEOUT_MS = 10_000
 /** How long a leave or a shutdown waits for receivers to confirm, and a drain for idle links to close. */
 const FLUSH_TIMEOUT_MS = 1_000
+/** How long a drain pauses publishers. Those that do not await `publish()` never stop. */
+const MAX_PAUSE = { roundTrips: 4, ms: 3_000 } as const
 const POLL_INTERVAL_MS = 5
+const MAX_DESCRIBED_LOSSES = 5
 
 export class Ending {
   readonly #context: LinkContext
@@ -37,8 +41,17 @@ export class Ending {
 
   /** Whether a message from or to this process is unconfirmed, or was lost at `time` or later. */
   mayLackSince(time: number): boolean {
-    const { lastGapAt, lastDropAt } = this.#receiver.inbox
-    return this.#sender.mayLackSince(time) || Math.max(lastGapAt, lastDropAt) >= time
+    return this.#lossesSince(time).length > 0
+  }
+
+  /** Names the peers and the reasons behind `mayLackSince()`. */
+  describeLossesSince(time: number): string {
+    const losses = this.#lossesSince(time)
+    const texts = losses
+      .slice(0, MAX_DESCRIBED_LOSSES)
+      .map(({ direction, member, reason }) => `messages ${direction} "${member}" may be missing: ${reason}`)
+    if (losses.length > texts.length) texts.push(`and ${losses.length - texts.length} more`)
+    return printable(texts.join('; '))
   }
 
   /** Resolves when no receiver that makes progress has queued messages, or after 10 s. */
@@ -96,7 +109,7 @@ export class Ending {
 
   /**
    * Resolves when the receivers have confirmed what was published until now, however slowly. What is
-   * published meanwhile gets one more second, since the application may never stop.
+   * published meanwhile gets only a few more seconds, since the application may never stop.
    */
   async finishSending(): Promise<void> {
     const sender = this.#sender
@@ -107,12 +120,9 @@ export class Ending {
           ({ mayReceive, ledger }) => mayReceive && (ledger.hasUnsent || ledger.hasUnsentMessages),
         ),
     )
-    const awaited = sender.unsettledPeers.map((peer) => ({ peer, isRead: peer.link?.checkpoint() }))
-    await this.#until(() => {
-      for (const { peer } of awaited) peer.askToConfirm()
-      return awaited.every(({ peer, isRead }) => isRead?.() || peer.isSettled || !peer.mayReceive)
-    })
+    await this.#confirmSent()
     await this.settleMessages()
+    if (sender.unsettledPeers.length > 0) await this.#confirmDuringPause()
   }
 
   /** Resolves when all messages are confirmed, and the goodbyes after them, or after a second. */
@@ -136,6 +146,39 @@ export class Ending {
 
   close(): void {
     this.#isClosed = true
+  }
+
+  /** Resolves when the receivers have read what was sent until now. */
+  #confirmSent(timeout = NEVER): Promise<void> {
+    const awaited = this.#sender.unsettledPeers.map((peer) => ({ peer, isRead: peer.link?.checkpoint() }))
+    return this.#until(() => {
+      for (const { peer } of awaited) peer.askToConfirm()
+      return awaited.every(({ peer, isRead }) => isRead?.() || peer.isSettled || !peer.mayReceive)
+    }, timeout)
+  }
+
+  /**
+   * A loop that publishes more often than once per round trip always has a message in flight. It waits
+   * in `publish()` while its last ones are confirmed, and continues after the drain has its result.
+   */
+  async #confirmDuringPause(): Promise<void> {
+    const { environment } = this.#context
+    const sender = this.#sender
+    const endsAt = environment.now() + MAX_PAUSE.ms
+    let resume = (): void => undefined
+    sender.pause = new Promise((resolve) => {
+      resume = resolve
+    })
+    for (let round = 0; round < MAX_PAUSE.roundTrips && sender.unsettledPeers.length > 0; round++)
+      await this.#confirmSent(endsAt - environment.now())
+    sender.pause = undefined
+    environment.defer(resume)
+  }
+
+  #lossesSince(time: number): Loss[] {
+    const { lastLoss } = this.#receiver.inbox
+    const outbound = this.#sender.lossesSince(time)
+    return lastLoss !== undefined && lastLoss.at >= time ? [lastLoss, ...outbound] : outbound
   }
 
   /**

@@ -103,7 +103,7 @@ test('keeps the backpressure of a pipeline whose last stage has paused, and lose
   }
   const fed = feed()
   const queuedMiB = async () => (await middle.stats()).links['links.queued.bytes'] / 2 ** 20
-  await eventually('the middle stage uses its further room', async () => (await queuedMiB()) >= 4, PATIENT)
+  await eventually('the middle stage has filled its queue', async () => (await queuedMiB()) >= 1, PATIENT)
   assert.ok(forwarded < count, `${forwarded} were forwarded`)
   resume()
   await fed

@@ -19,6 +19,8 @@ export const FEATURE = {
   deadlines: 32,
   /** The frame `subscribed`. */
   earlyTopics: 64,
+  /** The frame `waiting`. */
+  waitChains: 128,
 } as const
 
 export interface Hello {
@@ -36,7 +38,8 @@ export const OWN_FEATURES =
   FEATURE.lastLink |
   FEATURE.keepAlive |
   FEATURE.deadlines |
-  FEATURE.earlyTopics
+  FEATURE.earlyTopics |
+  FEATURE.waitChains
 export const NO_HELLO: Hello = { features: 0, process: 0, joinedForMs: 0, windowBytes: 0 }
 
 const HELLO_BYTES = 16

@@ -37,6 +37,9 @@ export class Lane extends Load {
   readonly backlog = new Fifo<Call>()
   /** The published messages in the backlog. */
   messages = 0
+  /** Whether the backlog has had to wait for running handlers, and in how many turns its time has run out. */
+  wasBlocked = false
+  unfinishedTurns = 0
   /** Undefined without a backlog. */
   shedding: Shedding | undefined
   /** Whether it waits for its turn in `Origin.ready`. */
@@ -50,6 +53,11 @@ export class Lane extends Load {
 
   get isIdle(): boolean {
     return this.runningHandlers + this.backlog.length === 0
+  }
+
+  /** Whether its handlers have caused the backlog. A busy process also has backlogs that only wait for a turn. */
+  get isBehind(): boolean {
+    return this.wasBlocked || this.unfinishedTurns > 1
   }
 
   closeIfIdle(): void {
@@ -112,6 +120,8 @@ export class Origin extends Load {
   isReady = false
   /** A message was dropped for lack of memory, and the application has not been told. */
   hasGap = false
+  /** The cause of its latest gap. */
+  gapReason = ''
   heldBytes = 0
   /** The serial number of the newest link that has carried its frames. */
   newestLink = 0
@@ -157,6 +167,8 @@ export interface Caller {
   onSaturated(topic: string): void
   /** The backlog of the topic waits for handlers that are slow, but not stuck. */
   onSlow(topic: string): void
+  /** What the handlers of the topic wait for, as the `number` of a `waiting` frame. */
+  onWaiting(topic: string, chain: number): void
 }
 
 /** The handler of one subscription. */

@@ -10,7 +10,6 @@ import { NO_HELLO } from '../frames/hello.ts'
 import {
   FRAME,
   type Frame,
-  frameOf,
   LAST_LINK,
   MAX_ERROR_LENGTH,
   MAX_PART_BYTES,
@@ -244,6 +243,10 @@ export class InboundLink extends Link implements Caller {
     this.flushSoon()
   }
 
+  onWaiting(topic: string, chain: number): void {
+    if (this.supports('waitChains') && this.#throttles.setChain(topic, chain)) this.flushSoon()
+  }
+
   override read(chunk: Uint8Array): void {
     this.relayedBytes += chunk.length
     const before = this.#messages
@@ -310,7 +313,11 @@ export class InboundLink extends Link implements Caller {
         return this.#inbox.receive(frame, this)
       case FRAME.skipped:
         if (this.announcer?.hasOverdueAfter(frame.number) && this.#claimOrigin())
-          this.#inbox.receive(frameOf(FRAME.gap, 0, frame.topic), this)
+          this.#inbox.receiveGap(
+            frame.topic,
+            this,
+            'they were published before a new subscription had arrived there',
+          )
         return
       case FRAME.complete:
         if (!this.isReplaced && this.#claimOrigin()) this.#events.onAccounted(this)

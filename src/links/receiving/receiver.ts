@@ -5,7 +5,7 @@ import type { DirectPort } from '../connection/direct-port.ts'
 import type { Link } from '../connection/link.ts'
 import type { Wire } from '../connection/wire.ts'
 import type { LinkContext, NewTopic } from '../context.ts'
-import { FRAME, frameOf, HANDSHAKE_TIMEOUT_TICKS, KEEP_ALIVE_TICKS } from '../frames/protocol.ts'
+import { FRAME, HANDSHAKE_TIMEOUT_TICKS, KEEP_ALIVE_TICKS } from '../frames/protocol.ts'
 import type {
   LinkInfo,
   MessageHandler,
@@ -49,7 +49,9 @@ export class Receiver implements InboundEvents {
     )
     this.#iterators = new MessageIterators(context, this.#subscriptions)
     this.inbox = new Inbox(context, this.#subscriptions)
-    this.#doubts = new Doubts(context, (link) => this.inbox.receive(frameOf(FRAME.gap, 0, ''), link))
+    this.#doubts = new Doubts(context, (link) =>
+      this.inbox.receiveGap('', link, 'its link has ended unexpectedly'),
+    )
   }
 
   get isActive(): boolean {

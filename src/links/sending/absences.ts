@@ -78,10 +78,9 @@ export class Absences {
     return { hasGap: hasGap || this.#wasIncluded(member, through), processId, lostAt }
   }
 
-  /** Whether a message for a member that is still failed was lost at that time or later. */
-  hasLostSince(time: number): boolean {
-    for (const { lostAt } of this.#byName.values()) if (lostAt >= time) return true
-    return false
+  /** The members that are still failed, and for which a message was lost at that time or later. */
+  lostSince(time: number): string[] {
+    return [...this.#byName].filter(([, { lostAt }]) => lostAt >= time).map(([name]) => name)
   }
 
   #wasIncluded(member: Member, after: number): boolean {

@@ -6,6 +6,7 @@ import type { Outgoing } from '../connection/outbox.ts'
 import type { LinkContext, NewTopic } from '../context.ts'
 import { KEEP_ALIVE_TICKS, supportsLinks } from '../frames/protocol.ts'
 import type { GapRecord } from './absences.ts'
+import { LOSS_REASONS } from './ledger.ts'
 import { Peer, type PeerGroup, type Publication } from './peer.ts'
 import { Processes } from './processes.ts'
 import type { Request } from './request.ts'
@@ -123,7 +124,7 @@ export class Destination implements PeerGroup {
 
   reportLoss(): void {
     for (const peer of this.peers) {
-      peer.ledger.lose()
+      peer.ledger.lose('crashed')
       peer.advance()
     }
   }
@@ -163,15 +164,19 @@ export class Destination implements PeerGroup {
   }
 
   /**
-   * Whether a running process has unconfirmed messages, or a running or failed one has lost a
-   * message at `time` or later.
+   * Why the member may lack a message: a running process has unconfirmed ones, or a running or failed
+   * process has lost one at `time` or later.
    */
-  mayLackSince(time: number): boolean {
-    return this.peers.some((peer) =>
-      peer.mayReceive
-        ? !peer.isSettled || peer.ledger.lastLossAt >= time
-        : this.hasFailed && !peer.isGone && peer.ledger.lastLossAt >= time,
-    )
+  lossReasonSince(time: number): string | undefined {
+    for (const { mayReceive, isGone, isSettled, dialError, ledger } of this.peers) {
+      const isCovered = mayReceive || (this.hasFailed && !isGone)
+      if (isCovered && ledger.lastLossAt >= time) return LOSS_REASONS[ledger.lossReason]
+      if (!mayReceive || isSettled) continue
+      return dialError === undefined
+        ? 'they were published too late in the drain to be confirmed'
+        : `no link could be opened: ${dialError}`
+    }
+    return undefined
   }
 
   onHeardFrom(processId: number, topic: Omit<NewTopic, 'order'> | undefined): void {

@@ -35,7 +35,8 @@ const MAX_FORMER_PROCESSES = 16
 /** The state of one `publish()` call: its peers add what the publisher must wait for and flush. */
 export interface Publication {
   /** The topic of the handler that publishes, if that topic has ever stalled while publishers were waiting. */
-  readonly handlerTopic: string | undefined
+  readonly handlerTopic: string
+  readonly isInCycle: boolean
   /** They resolve when long queues have room. */
   readonly waits: Promise<void>[]
   /** Links that have queued a broadcast, and have not been asked to write. */
@@ -126,7 +127,12 @@ export class Peer implements LinkOwner {
   }
 
   get isUnreachable(): boolean {
-    return attemptsOf(this.#state).error !== undefined
+    return this.dialError !== undefined
+  }
+
+  /** Why the process counts as unreachable. */
+  get dialError(): string | undefined {
+    return attemptsOf(this.#state).error
   }
 
   /** False if the shared member has answered that it lacks this process, which may still return. */
@@ -174,7 +180,9 @@ export class Peer implements LinkOwner {
       if (this.#group.isLocal || ledger.outbox.bytes >= MAX_HELD_BYTES) link.flushSoon()
       else publication.links.push(link)
     }
-    const room = ledger.outbox.pacePublisher(message.topic, publication.handlerTopic !== undefined)
+    const { handlerTopic, isInCycle } = publication
+    if (isInCycle && ledger.outbox.hasRoomForCycle(message.topic, handlerTopic)) return
+    const room = ledger.outbox.pacePublisher(message.topic, handlerTopic, message.size)
     if (room !== undefined) publication.waits.push(room)
   }
 

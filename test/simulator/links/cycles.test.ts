@@ -26,3 +26,38 @@ test('finishes jobs that go round a cycle twice, while a publisher keeps feeding
   await sim.advance('25s')
   assert.equal(finished, jobs)
 })
+
+test('finishes a cycle that needs more than half of its queues, before its handlers count as stuck', async (t) => {
+  const parts = 11
+  const sim = await simulate({ nodes: 2, options: { messagingMemoryLimit: 32 * 2 ** 20 } })
+  t.after(() => sim.end())
+  let handled = 0
+  for (const [i, { cluster }] of sim.nodes.entries()) {
+    const send = (payload: Uint8Array) =>
+      cluster.publish(`step ${1 - i}`, payload, { name: sim.nodes[1 - i].name })
+    const split = async ({ payload }: Message) => {
+      if (payload[0]++ < 2) for (let part = 0; part < parts; part++) await send(payload)
+      handled += 1
+    }
+    cluster.subscribe(`step ${i}`, split, { concurrency: 1 })
+    void send(new Uint8Array(65_536))
+  }
+  await sim.advance('10s')
+  assert.equal(handled, 2 * (1 + parts + parts ** 2))
+})
+
+test('finishes a cycle that leads through a request, before that times out', async (t) => {
+  const parts = 40
+  const sim = await simulate({ nodes: 2 })
+  t.after(() => sim.end())
+  const [a, b] = sim.nodes.map(({ cluster }) => cluster)
+  let answered = 0
+  const split = async ({ isRequest }: Message) => {
+    for (let part = 0; !isRequest && part < parts; part++) await a.publish('part', new Uint8Array(65_536))
+  }
+  a.subscribe('job', split, { concurrency: 1 })
+  b.subscribe('part', () => b.request('n1', 'job').then(() => answered++), { concurrency: 1 })
+  void b.publish('job')
+  await sim.advance('4s')
+  assert.equal(answered, parts)
+})

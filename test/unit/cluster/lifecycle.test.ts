@@ -85,6 +85,7 @@ function setUp(t: TestContext, durations: Record<string, number> = {}) {
         ),
         waitsOnlyForUnreachable: false,
         mayLackSince: () => results.mayLack,
+        describeLossesSince: () => '',
       },
     },
     ownTags: { setDraining: () => slow('tag')().then(() => results.isPublished) },

@@ -47,7 +47,7 @@ export function surroundings(changes: Partial<LinkEnvironment> = {}) {
     keepTicking: () => undefined,
     topicsChanged: () => undefined,
     beforeResponse: () => undefined,
-    releasePublishers: () => false,
+    breakCycles: () => undefined,
   })
   const turn = (ms = 0): void => {
     clock.now += ms

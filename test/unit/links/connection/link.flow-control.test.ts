@@ -419,7 +419,7 @@ test('releases a handler that waits to publish on its own stalled topic, and let
       concurrency: 1,
     })
   hold('v', { concurrency: 1 })
-  await link.send('throttle t', 'throttle v')
+  await link.send('throttle t', 'throttle v', 'waiting t #16')
   await inbound.send('message t', 'message t', 'message v', 'message v')
   for (let i = 0; i < 4; i++) {
     await run(500)

@@ -48,14 +48,9 @@ test('makes a publisher wait from the first byte above its share', () => {
     outbox.throttle('v', 0)
     for (const topic of 'tu') assert.deepEqual(outbox.pacePublisher(topic) !== undefined, excess === 1)
     assert.equal(outbox.pacePublisher('unused'), undefined)
-    assert.equal(
-      outbox.release(() => true),
-      excess === 1,
-    )
-    assert.equal(
-      outbox.release(() => true),
-      false,
-    )
+    assert.equal(outbox.waits.size, 2 * excess)
+    for (const wait of outbox.waits) outbox.release(wait, 0)
+    assert.equal(outbox.waits.size, 0)
   }
 })
 

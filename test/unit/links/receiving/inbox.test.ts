@@ -282,3 +282,22 @@ test('lists the subscriptions of a subject oldest first, and none once they are 
   for (const entry of entries.slice(1)) topic.set(entry, false)
   assert.deepEqual(topic.forMessage('ab'), undefined)
 })
+
+for (const [turns, isLoss] of [
+  [0, false],
+  [3, true],
+] as const)
+  test(`counts ${isLoss ? 'a' : 'no'} loss if a subscription is closed after its backlog has had ${turns} turns`, () => {
+    const { send, subscribers, clock, turn, inbox } = receiving()
+    const handler = (): void => {
+      clock.now += 100
+    }
+    subscribers[0] = fake<Subscriber>({ concurrency: Number.POSITIVE_INFINITY, handler })
+    for (let i = 0; i < 20; i++) send()
+    for (let i = 0; i < turns; i++) turn()
+    assert.equal(inbox.isIdle, false)
+    subscribers.pop()
+    turn()
+    assert.equal(inbox.isIdle, true)
+    assert.equal(inbox.lastLoss !== undefined, isLoss)
+  })

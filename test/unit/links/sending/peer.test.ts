@@ -60,7 +60,7 @@ function sending(changes: Partial<LinkEnvironment> = {}) {
     around.turn()
   }
   const publish = (delivery?: Delivery, topic = 't', size = 100) => {
-    const publication: Publication = { handlerTopic: undefined, waits: [], links: [] }
+    const publication: Publication = { handlerTopic: '', isInCycle: false, waits: [], links: [] }
     to.publish(sized(size, topic, delivery), publication)
     return publication
   }
@@ -325,7 +325,7 @@ test('reports a loss from the staging without waiting for another frame', () => 
   s.to.watch()
   s.greet(0, [1, 2])
   s.open(1)
-  s.peer().ledger.lose()
+  s.peer().ledger.lose('broken')
   s.open(2)
   assert.equal(s.written.filter((type) => type === FRAME.gap).length, 2)
 })

@@ -1,0 +1,161 @@
+/**
+ * Ends the deadlocks of handlers that wait in `publish()` for each other, and leaves slow handlers alone.
+ *
+ * The sender cannot tell the two apart, so a receiver reports whether its stalled handlers are waiting
+ * too: see `frames/wait-chain.ts`. Only the `handlerScope` shows which handler a publisher belongs to.
+ * It slows down promises, so a topic enters it after its first stall, and until then a cycle is a guess.
+ *
+ *     no cycle   nothing changes
+ *     possible   the queue grows a little in each tick, until it moves again
+ *     certain    from now on, these handlers may fill half of the queue, and other publishers may not
+ */
+import { BoundedSet } from '../util/bounded-map.ts'
+import { CYCLE_QUEUE_SHARE, type LinkOutbox, NO_HANDLER, type PublisherWait } from './connection/outbox.ts'
+import type { LinkContext, Stall } from './context.ts'
+import { STALL_TICKS, TICK_INTERVAL_MS } from './frames/protocol.ts'
+import { CYCLE_LENGTH, type WaitChain, writeWaitChain } from './frames/wait-chain.ts'
+import { STUCK_TICKS } from './receiving/stuck-topics.ts'
+import type { Sender } from './sending/sender.ts'
+
+/** Reports begin one tick before a stall, so that a cycle has been counted by then. */
+const REPORT_TICKS = STALL_TICKS - 1
+/** A cycle can lead through something other than links. It gets room just before its handlers count as stuck. */
+const LAST_RESORT_TICKS = STUCK_TICKS - STALL_TICKS
+/** What a queue in a possible cycle may grow by in one tick. The smaller limit applies. */
+const GROWTH_PER_TICK = { bytes: 2 ** 20, messages: 64 } as const
+/** Beyond this share of a queue, publishers that are not known to be handlers add one message per tick. */
+const GUESS_QUEUE_SHARE = 1 / 4
+/** The lead of later calls over the publishers that feed a possible cycle, which saves a second deadlock. */
+const HANDLER_LEAD_BYTES = 2 * 2 ** 20
+/** The oldest step is forgotten, and is found again at its next deadlock. */
+const MAX_CYCLE_STEPS = 1_024
+
+interface Waiter {
+  readonly wait: PublisherWait
+  readonly outbox: LinkOutbox
+  readonly chain: WaitChain
+}
+
+export class CycleBreaker {
+  readonly #context: LinkContext
+  readonly #sender: Sender
+  /** The steps of known cycles: the topic of a handler, and a topic that it publishes to. */
+  readonly #steps = new BoundedSet<string>(MAX_CYCLE_STEPS)
+  /** As of the last tick. */
+  #stalls: readonly Stall[] = []
+  #willReport = false
+
+  constructor(context: LinkContext, sender: Sender) {
+    this.#context = context
+    this.#sender = sender
+  }
+
+  isStep(handlerTopic: string, topic: string): boolean {
+    return this.#steps.size > 0 && this.#steps.has(stepOf(handlerTopic, topic))
+  }
+
+  tick(stalls: readonly Stall[]): void {
+    this.#stalls = stalls.filter(({ ticks }) => ticks >= REPORT_TICKS)
+    for (const { ticks, caller, topic } of stalls) if (ticks < REPORT_TICKS) caller.onWaiting(topic, 0)
+    for (const [stall, waiters] of this.#report()) {
+      if (stall.ticks < STALL_TICKS || waiters.length === 0) continue
+      this.#context.scopeHandlers(stall.topic)
+      if (waiters.some(({ wait }) => isProgressOf(stall, wait))) stall.caller.onSlow(stall.topic)
+      for (const waiter of waiters) this.#makeRoom(stall.topic, waiter)
+    }
+  }
+
+  /** Passes a receiver's report on without waiting for a tick, since it must go round a cycle several times. */
+  onChainChanged(): void {
+    if (this.#willReport || this.#stalls.length === 0) return
+    this.#willReport = true
+    this.#context.environment.defer(() => {
+      this.#willReport = false
+      for (const [{ topic }, waiters] of this.#report())
+        for (const waiter of waiters) if (isInCycle(topic, waiter)) this.#makeRoom(topic, waiter)
+    })
+  }
+
+  /** Tells the sender of each stalled topic its chain. Returns the publishers that may be its handlers. */
+  #report(): [Stall, Waiter[]][] {
+    if (this.#stalls.length === 0) return []
+    const byHandler = this.#waitersByHandler()
+    const slowSince = this.#context.environment.now() - TICK_INTERVAL_MS
+    let slowRequestAt: number | undefined
+    for (const { startedAt } of this.#sender.requests.values())
+      if (startedAt <= slowSince) slowRequestAt = Math.max(slowRequestAt ?? startedAt, startedAt)
+    return this.#stalls.map((stall) => {
+      const own = byHandler.get(stall.topic)
+      const waiters = own ?? byHandler.get(NO_HANDLER) ?? []
+      // No report shows what a request waits for. One that is older than the running calls is not theirs.
+      const mayAwaitRequest =
+        own === undefined && slowRequestAt !== undefined && slowRequestAt >= stall.firstArrival()
+      let possible = mayAwaitRequest ? CYCLE_LENGTH : 0
+      let certain = 0
+      for (const { wait, chain } of waiters) {
+        if (wait.lane.stillTicks < REPORT_TICKS) continue
+        possible = Math.max(possible, chain.possible + 1)
+        if (own !== undefined) certain = Math.max(certain, chain.certain + 1)
+      }
+      stall.caller.onWaiting(stall.topic, writeWaitChain({ possible, certain }))
+      return [stall, waiters]
+    })
+  }
+
+  #waitersByHandler(): Map<string, Waiter[]> {
+    const byHandler = new Map<string, Waiter[]>()
+    for (const { ledger, link } of this.#sender.peers) {
+      for (const wait of ledger.outbox.waits) {
+        // A receiver of Folkmoot 0.7 or older reports nothing.
+        const chain = link?.supports('waitChains') ? wait.lane.chain : { possible: CYCLE_LENGTH, certain: 0 }
+        const waiters = byHandler.get(wait.handlerTopic) ?? []
+        waiters.push({ wait, outbox: ledger.outbox, chain })
+        byHandler.set(wait.handlerTopic, waiters)
+      }
+    }
+    return byHandler
+  }
+
+  #makeRoom(stalledTopic: string, waiter: Waiter): void {
+    const { wait, outbox, chain } = waiter
+    const { topic, stillTicks } = wait.lane
+    const step = stepOf(stalledTopic, topic)
+    const spareBytes = outbox.spareBytes(CYCLE_QUEUE_SHARE)
+    if (isInCycle(stalledTopic, waiter)) {
+      this.#steps.add(step)
+      if (outbox.hasRoomForCycle(topic, stalledTopic)) outbox.release(wait, 0)
+      else outbox.releaseOverfull(wait)
+    } else if (stillTicks >= LAST_RESORT_TICKS) {
+      if (spareBytes > 0) outbox.release(wait, spareBytes)
+    } else if (stillTicks >= STALL_TICKS && chain.possible >= CYCLE_LENGTH) {
+      const isOwnTopic = topic === stalledTopic
+      if (isOwnTopic) this.#steps.add(step)
+      if (wait.handlerTopic === NO_HANDLER) wait.lane.raiseLimit(stalledTopic, HANDLER_LEAD_BYTES)
+      // The first calls of such a topic are outside the scope, and may have filled the queue by themselves.
+      if (spareBytes + (isOwnTopic ? wait.bytes : 0) > 0) outbox.release(wait, growthOf(waiter))
+    }
+  }
+}
+
+function stepOf(handlerTopic: string, topic: string): string {
+  return `${handlerTopic.length} ${handlerTopic}${topic}`
+}
+
+function isInCycle(stalledTopic: string, { wait, chain }: Waiter): boolean {
+  return wait.handlerTopic === stalledTopic && chain.certain >= CYCLE_LENGTH
+}
+
+/** Handlers that wait for a queue that moves are not stuck, however long they take. */
+function isProgressOf({ topic }: Stall, { handlerTopic, ticks, lane }: PublisherWait): boolean {
+  return lane.stillTicks < LAST_RESORT_TICKS && (handlerTopic === topic || ticks >= STUCK_TICKS / 2)
+}
+
+function growthOf({ wait, outbox }: Waiter): number {
+  if (wait.handlerTopic !== NO_HANDLER) return GROWTH_PER_TICK.bytes
+  const messageBytes = wait.lane.bytes / wait.lane.queue.length
+  return Math.min(
+    GROWTH_PER_TICK.bytes,
+    GROWTH_PER_TICK.messages * messageBytes,
+    outbox.spareBytes(GUESS_QUEUE_SHARE),
+  )
+}

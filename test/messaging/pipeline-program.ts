@@ -1,0 +1,24 @@
+/** One stage of a pipeline, which its parent controls. */
+import { Cluster } from 'folkmoot'
+import { addressOf, LOAD_TOLERANT } from '../support/local.ts'
+import { pipelineStage } from '../support/pipeline-stage.ts'
+import { serveCalls } from '../support/processes/child-process.ts'
+
+const [nodeName, ...seeds] = process.argv.slice(2)
+const logger = { debug() {}, info() {}, warn() {}, error: console.error }
+const cluster = await Cluster.create({
+  ...LOAD_TOLERANT,
+  nodeName,
+  bind: '127.0.0.1:0',
+  threads: 'none',
+  logger,
+})
+if (seeds.length > 0) await cluster.join(seeds)
+const functions = {
+  ...pipelineStage(cluster),
+  address: () => addressOf(cluster),
+  waitForMembers: async (count: number) => void (await cluster.waitFor({}, count)),
+}
+serveCalls(functions)
+
+export type PipelineFunctions = typeof functions

@@ -1,0 +1,58 @@
+/** Real processes that await `publish()` to a slow subscriber lose nothing. */
+import assert from 'node:assert/strict'
+import { fork } from 'node:child_process'
+import { describe, type TestContext, test } from 'node:test'
+import { eventually } from '../support/eventually.ts'
+import { Calls, kill, killAtExit } from '../support/processes/child-process.ts'
+import type { PipelineFunctions } from './pipeline-program.ts'
+
+type Stage = Calls<PipelineFunctions>
+
+const MIDDLE = { name: 'middle', topic: 'work' }
+const SINK = { name: 'sink', topic: 'store' }
+
+async function startStages(t: TestContext): Promise<Stage[]> {
+  const start = async (name: string, ...seeds: string[]): Promise<Stage> => {
+    const child = fork(new URL('./pipeline-program.js', import.meta.url), [name, ...seeds])
+    killAtExit(child)
+    t.after(() => kill(child))
+    const stage = new Calls<PipelineFunctions>(child, name)
+    await stage.ready
+    return stage
+  }
+  const source = await start('source')
+  const seed = await source.call('address')
+  const stages = [source, ...(await Promise.all([start('middle', seed), start('sink', seed)]))]
+  for (const stage of stages) await stage.call('waitForMembers', stages.length)
+  return stages
+}
+
+async function assertAllArrive(sink: Stage, count: number): Promise<void> {
+  const isOver = async (): Promise<boolean> => {
+    const { consumed, losses } = await sink.call('figures')
+    return consumed === count || losses > 0
+  }
+  await eventually('all messages have arrived', isOver, { within: 240_000 })
+  assert.equal((await sink.call('figures')).consumed, count)
+}
+
+describe('a pipeline of three processes', { concurrency: 2 }, () => {
+  test('delivers all parts of the jobs that are queued behind one of 40 s', async (t) => {
+    const [client, worker, sink] = await startStages(t)
+    await sink.call('consume', SINK.topic, { ms: 1, except: { from: 0, to: 400, ms: 100 } })
+    await worker.call('runJobs', MIDDLE.topic, SINK, 400, 128 * 1024)
+    await client.call('produce', MIDDLE, 3, 0)
+    await assertAllArrive(sink, 1_200)
+  })
+
+  test('keeps its backpressure through a pause of the last stage, and drains without a loss', async (t) => {
+    const [source, middle, sink] = await startStages(t)
+    await sink.call('consume', SINK.topic, { ms: 20, except: { from: 50, to: 51, ms: 3_000 } })
+    await middle.call('forward', MIDDLE.topic, SINK)
+    await source.call('produce', MIDDLE, 850, 40_000)
+    const { queuedMiB } = await middle.call('figures')
+    assert.ok(queuedMiB < 1.1, `${queuedMiB} MiB are queued`)
+    assert.equal(await middle.call('stop', 120_000), 'done')
+    await assertAllArrive(sink, 850)
+  })
+})

@@ -1,0 +1,107 @@
+/** A slow handler is not a deadlock: publishers that await `publish()` keep their backpressure, and lose nothing. */
+import assert from 'node:assert/strict'
+import { type TestContext, test } from 'node:test'
+import type { ClusterOptions } from 'folkmoot'
+import { simulate } from 'folkmoot/simulator'
+import { pipelineStage } from '../../support/pipeline-stage.ts'
+
+const KiB = 1024
+const MIDDLE = { name: 'n2', topic: 'work' }
+const SINK = { name: 'n3', topic: 'store' }
+/** A topic then drops messages at 8 MiB. */
+const SMALL_BUDGET = { messagingMemoryLimit: 32 * 2 ** 20 }
+
+async function scene(t: TestContext, options: ClusterOptions = {}) {
+  const logger = { debug() {}, info() {}, warn() {}, error() {} }
+  const sim = await simulate({ nodes: 3, options: { ...options, logger } })
+  t.after(() => sim.end())
+  const stages = sim.nodes.map(({ cluster }) => pipelineStage(cluster))
+  const [source, middle, sink] = stages
+  const assertAllArrive = async (count: number): Promise<void> => {
+    const hasLost = () => stages.some((stage) => stage.figures().losses > 0)
+    await sim.until(() => sink.figures().consumed === count || hasLost(), '10m')
+    assert.equal(sink.figures().consumed, count)
+  }
+  return { sim, source, middle, sink, assertAllArrive }
+}
+
+function assertUsualQueue(mebibytes: number): void {
+  assert.ok(mebibytes < 1.2, `${mebibytes} MiB were queued`)
+}
+
+test('delivers all parts of queued jobs that take 40 s each', async (t) => {
+  const { source, middle, sink, assertAllArrive } = await scene(t)
+  sink.consume(SINK.topic, { ms: 100 })
+  middle.runJobs(MIDDLE.topic, SINK, 400, 128 * KiB)
+  void source.produce(MIDDLE, 3, 0)
+  await assertAllArrive(1_200)
+  assertUsualQueue(middle.figures().peakMiB)
+})
+
+for (const [pauseMs, topic, count] of [
+  [3_000, SINK.topic, 850],
+  [20_000, SINK.topic, 200],
+  [3_000, MIDDLE.topic, 200],
+] as const)
+  test(`drains the middle stage after the last one has paused for ${pauseMs} ms on "${topic}"`, async (t) => {
+    const { sim, source, middle, sink, assertAllArrive } = await scene(t)
+    sink.consume(topic, { ms: 100, except: { from: 50, to: 51, ms: pauseMs } })
+    middle.forward(MIDDLE.topic, { ...SINK, topic })
+    await sim.settled(source.produce(MIDDLE, count, 40_000))
+    assert.equal(await sim.settled(middle.stop()), 'done')
+    await assertAllArrive(count)
+    assertUsualQueue(middle.figures().peakMiB)
+  })
+
+test('gets its backpressure back after a pause that has looked like a cycle', async (t) => {
+  const { sim, middle, sink, assertAllArrive } = await scene(t)
+  sink.consume(SINK.topic, { ms: 100, except: { from: 20, to: 21, ms: 3_000 } })
+  middle.forward(MIDDLE.topic, SINK)
+  await sim.settled(sink.produce(MIDDLE, 200, 128 * KiB))
+  assertUsualQueue(middle.figures().queuedMiB)
+  assertUsualQueue(sink.figures().queuedMiB)
+  await assertAllArrive(200)
+})
+
+test('keeps the backpressure of a slow topic while another topic of the publisher is stalled', async (t) => {
+  const { source, middle, sink, assertAllArrive } = await scene(t)
+  middle.consume(MIDDLE.topic, { ms: 60_000 })
+  void source.produce(MIDDLE, 3, 0)
+  sink.consume(SINK.topic, { ms: 2_000 })
+  void middle.produce(SINK, 40, 128 * KiB)
+  await assertAllArrive(40)
+  assertUsualQueue(middle.figures().peakMiB)
+})
+
+test('keeps the backpressure of a streamed response while its caller pauses', async (t) => {
+  const { sim, middle, sink, assertAllArrive } = await scene(t)
+  sink.consume(SINK.topic, { ms: 100, except: { from: 5, to: 6, ms: 3_000 } })
+  middle.runJobs(MIDDLE.topic, SINK, 30, 128 * KiB)
+  const download = () => sim.nodes[2].cluster.request(MIDDLE.name, MIDDLE.topic, '', { timeout: 60_000 })
+  await sim.settled(Promise.all([download(), download()]))
+  await assertAllArrive(60)
+  assertUsualQueue(middle.figures().peakMiB)
+})
+
+test('loses nothing that a process publishes to its own slow handler', async (t) => {
+  const { sink, assertAllArrive } = await scene(t, SMALL_BUDGET)
+  sink.consume(SINK.topic, { ms: 4_000 })
+  void sink.produce(SINK, 30, 512 * KiB)
+  await assertAllArrive(30)
+})
+
+test('paces the source while the middle stage waits over 30 s for a queue that moves', async (t) => {
+  const { source, middle, sink, assertAllArrive } = await scene(t, SMALL_BUDGET)
+  sink.consume(SINK.topic, { ms: 10, except: { from: 0, to: 40, ms: 3_000 } })
+  middle.forward(MIDDLE.topic, SINK, 14)
+  void source.produce(MIDDLE, 120, 256 * KiB)
+  await assertAllArrive(120)
+})
+
+test('loses nothing in a middle stage without `concurrency`', async (t) => {
+  const { source, middle, sink, assertAllArrive } = await scene(t)
+  sink.consume(SINK.topic, { ms: 100 })
+  middle.forward(MIDDLE.topic, SINK, Number.POSITIVE_INFINITY)
+  void source.produce(MIDDLE, 300, 256 * KiB)
+  await assertAllArrive(300)
+})
