@@ -82,7 +82,7 @@ describe('answers of Consul', { concurrency: 2 }, () => {
     const answer = model()
     const prefixes = new Set<string>()
     const url = await standIn(t, (asked) => {
-      if (asked.path.includes('&index=')) prefixes.add(asked.path.replace(/\?.*/, ''))
+      if (asked.path.includes('index=')) prefixes.add(asked.path.replace(/\?.*/, ''))
       return answer(asked)
     })
     const first = ['1', '2', '3', '4']
