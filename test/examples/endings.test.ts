@@ -43,7 +43,7 @@ async function joined(t: TestContext, file: string) {
   return { program, peer, member, web, url: new URL(served) }
 }
 
-describe('exits after its drain although clients are silent', { skip, concurrency: true }, () => {
+describe('exits after its drain although clients are silent', { skip, concurrency: 2 }, () => {
   for (const file of [...EXAMPLES, ...RECIPES].filter((file) => file !== 'job.mjs'))
     test(file, async (t) => {
       const { program, peer, url } = await joined(t, file)
@@ -61,7 +61,7 @@ describe('exits after its drain although clients are silent', { skip, concurrenc
     })
 })
 
-describe('closes a silent WebSocket before it leaves', { skip, concurrency: true }, () => {
+describe('closes a silent WebSocket before it leaves', { skip, concurrency: 2 }, () => {
   const snippet = blocksOf('docs/guide/socket-io.md').find(({ code }) => code.includes('handleSignals('))
   const programs = {
     'chat.mjs': importOf('chat.mjs'),
@@ -98,7 +98,7 @@ describe('closes a silent WebSocket before it leaves', { skip, concurrency: true
     })
 })
 
-describe('exits with 1 when its member has lost its name', { skip, concurrency: 4 }, () => {
+describe('exits with 1 when its member has lost its name', { skip, concurrency: 2 }, () => {
   for (const file of [...EXAMPLES, ...RECIPES])
     test(file, async (t) => {
       const { program, peer, member, web } = await joined(t, file)
