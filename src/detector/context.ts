@@ -36,6 +36,6 @@ export function createContext(settings: Settings, environment: DetectorEnvironme
   const packetSender = new PacketSender({ settings, environment, clock, framing, counters })
   const pings = new Pings({ settings, environment, clock, self, packetSender, counters })
   const probeList = new ProbeList(environment.random, environment.records)
-  const lateness = new Lateness(clock, settings.probeInterval)
+  const lateness = new Lateness(clock, settings.probeInterval, () => probeList.peers + 1)
   return { settings, environment, clock, lateness, self, framing, packetSender, pings, probeList, counters }
 }

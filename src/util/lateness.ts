@@ -10,14 +10,18 @@ const HALF_LIFE_MS = 2_000
 const SLACK_FACTOR = 4
 /** Without a limit, a saturated member would detect no failure. */
 const MAX_SLACK_INTERVALS = 5
+/** The load of needless suspicions grows with the square of the members. Up to this size, so does the limit. */
+const FULL_SLACK_MEMBERS = 100
 
 export class Lateness {
   readonly #clock: { readonly now: number }
   readonly #maxSlackMs: number
+  readonly #countMembers: () => number
   #worstSlackMs = 0
   #worstAt = 0
 
-  constructor(clock: { readonly now: number }, probeInterval: number) {
+  constructor(clock: { readonly now: number }, probeInterval: number, countMembers: () => number) {
+    this.#countMembers = countMembers
     this.#clock = clock
     this.#maxSlackMs = MAX_SLACK_INTERVALS * probeInterval
   }
@@ -33,6 +37,11 @@ export class Lateness {
     if (slackMs >= SLACK_FACTOR * IGNORED_DELAY_MS) return slackMs
     this.#worstSlackMs = 0
     return 0
+  }
+
+  /** The part of it that probes and checks get. In a small cluster, a late report costs more than a suspicion. */
+  get detectionSlackMs(): number {
+    return Math.min(this.slackMs, this.#maxSlackMs * (this.#countMembers() / FULL_SLACK_MEMBERS) ** 2)
   }
 
   /** The current turn has begun, or an ack has arrived, this long after its deadline. */

@@ -224,7 +224,7 @@ export class Checks implements TimedPart {
   /** The wait for an ack if the port does not refuse. */
   get #silenceMs(): number {
     const { settings, lateness } = this.#context
-    return SILENCE_WAIT_FACTOR * settings.probeTimeout * this.#waitMultiplier + 2 * lateness.slackMs
+    return SILENCE_WAIT_FACTOR * settings.probeTimeout * this.#waitMultiplier + 2 * lateness.detectionSlackMs
   }
 
   #findsMore(request: CheckRequest, running: Check): boolean {
@@ -259,7 +259,7 @@ export class Checks implements TimedPart {
   /** Checks whether a peer lives, or without a request only whether its port accepts connections. */
   #begin(peer: Peer, request?: CheckRequest): void {
     const { settings, clock, pings, lateness } = this.#context
-    const pause = FIRST_PAUSE_FACTOR * settings.probeTimeout + lateness.slackMs
+    const pause = FIRST_PAUSE_FACTOR * settings.probeTimeout + lateness.detectionSlackMs
     const check: Check = {
       peer,
       request,

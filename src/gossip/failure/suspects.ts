@@ -391,7 +391,7 @@ export class Suspects implements TimedPart {
       this.#membership.suspicions.isAccuser(row, self.key)
     const delayMs = isChecker
       ? 0
-      : FINAL_CHECK_DELAY_INTERVALS * settings.probeInterval + 2 * lateness.slackMs
+      : FINAL_CHECK_DELAY_INTERVALS * settings.probeInterval + 2 * lateness.detectionSlackMs
     suspect.finalCheck ??= { state: 'planned', delayMs, requestAt: clock.now + delayMs, minEndsAt: NEVER }
     this.#plan(suspect)
   }
@@ -411,7 +411,7 @@ export class Suspects implements TimedPart {
         : this.#membership.declareDead(row)
     }
     if (clock.now < check.requestAt) return
-    check.requestAt = stress.hasManySuspects ? NEVER : clock.now + this.#requestIntervalMs + lateness.slackMs
+    check.requestAt = stress.hasManySuspects ? NEVER : clock.now + this.#requestIntervalMs + lateness.detectionSlackMs
     this.#requests.send(row)
     if (check.state !== 'planned') return
     check.state = 'unanswered'
@@ -428,7 +428,7 @@ export class Suspects implements TimedPart {
    * and the result for gossip.
    */
   get #checkSlackMs(): number {
-    return 2 * this.#context.lateness.slackMs
+    return 2 * this.#context.lateness.detectionSlackMs
   }
 
   // Dead messages

@@ -129,8 +129,8 @@ test('counts no more nacks than relays', () => {
 
 /** The time that the probe of a silent peer takes if each turn is this late. */
 function failedProbeMs(lateMs: number): number {
-  const lone = new LoneDetector({ tcpFallbackPings: false })
-  lone.peers(1)
+  const lone = new LoneDetector({ tcpFallbackPings: false, indirectChecks: 0 })
+  lone.peers(99)
   const startedAt = lone.detector.wakeAt
   while (lone.failed.length === 0 && lone.now < 60_000)
     wakeLate(lone, Math.max(0, lone.detector.wakeAt - lone.now) + lateMs)
@@ -141,6 +141,20 @@ test('waits longer for an ack while its own timers run late', () => {
   const [punctualMs, lateMs] = [failedProbeMs(40), failedProbeMs(200)]
   assert.ok(punctualMs < 1_200 && lateMs > 3_000, `${punctualMs} ms and ${lateMs} ms`)
 })
+
+for (const [members, slackMs] of [
+  [4, 8],
+  [20, 200],
+  [50, 1_250],
+  [100, 5_000],
+  [200, 5_000],
+])
+  test(`allows a round trip at most ${slackMs} ms more among ${members} members`, () => {
+    const lone = new LoneDetector()
+    lone.peers(members - 1)
+    wakeLate(lone, lone.detector.wakeAt - lone.now + 2_500)
+    assert.equal(lone.stats()['extra-wait-ms'], slackMs)
+  })
 
 test('ends a probe at most 15 intervals and three turns later, however late its turns are', () => {
   const tookMs = failedProbeMs(2_500)
