@@ -98,7 +98,7 @@ export class Restore {
     const row = members.add(name, 0, name.length, reader.address, reader.meta)
     members.setVersions(row, reader.versions, 0)
     members.port[row] = reader.port
-    members.incarnation.set(row, reader.incarnation)
+    members.setIncarnation(row, reader.incarnation)
     members.stamps.list(row, reader.incarnation)
     members.setState(row, state, clock.now)
     this.#statuses.restore(row, status, statusTime)

@@ -86,7 +86,13 @@ export class LocalNode {
    * A ping message to the node named `node`. `newest`: the newest user events, packed by
    * `wire/messages/event-repair.ts`.
    */
-  ping(seqNo: number, node: Uint8Array, newest?: Uint8Array, confirmation?: ConfirmationRequest): Uint8Array {
+  ping(
+    seqNo: number,
+    node: Uint8Array,
+    newest?: Uint8Array,
+    confirmation?: ConfirmationRequest,
+    digest?: number,
+  ): Uint8Array {
     return writePing({
       seqNo,
       node,
@@ -95,6 +101,7 @@ export class LocalNode {
       sourceNode: this.name,
       newest,
       confirmation,
+      digest,
     })
   }
 

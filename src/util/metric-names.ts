@@ -210,6 +210,7 @@ export const METRIC_HELP = {
   'folkmoot.tags-notice.acked': 'Direct drain notifications acked.',
   'folkmoot.extra-wait-ms':
     'Additional time that probes and checks allow for a round trip because this member runs late, in milliseconds.',
+  'folkmoot.lists.differed': 'Push/pulls started because the member list of a peer kept differing.',
   'folkmoot.paths.known': 'Members that have been probed.',
   'folkmoot.paths.impaired': 'Members whose last probe was acked only through another member or over TCP.',
   'folkmoot.paths.one-way': 'Members whose packets arrive but that do not ack pings.',

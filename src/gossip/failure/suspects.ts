@@ -411,7 +411,9 @@ export class Suspects implements TimedPart {
         : this.#membership.declareDead(row)
     }
     if (clock.now < check.requestAt) return
-    check.requestAt = stress.hasManySuspects ? NEVER : clock.now + this.#requestIntervalMs + lateness.detectionSlackMs
+    check.requestAt = stress.hasManySuspects
+      ? NEVER
+      : clock.now + this.#requestIntervalMs + lateness.detectionSlackMs
     this.#requests.send(row)
     if (check.state !== 'planned') return
     check.state = 'unanswered'
@@ -447,10 +449,19 @@ export class Suspects implements TimedPart {
       isNewProcess: successors.has(row),
       isNameContested: this.#conflicts.isContested(row),
       isSuspicionEstablished: suspicions.isEstablished(row, clock.now),
+      hasAsked: this.#hasAskedAbout(row),
       hasFailedFinalCheck: clock.now >= checkEndsAt + this.#checkSlackMs,
       sharesChecks: sharesChecks(members.aliveCount),
       isUnderStress: this.#context.stress.isHigh,
     }
+  }
+
+  /** An accuser asks while its suspicion is unconfirmed, and any other member during its final check. */
+  #hasAskedAbout(row: number): boolean {
+    const { suspicions } = this.#membership
+    return suspicions.isAccuser(row, this.#context.self.key)
+      ? !suspicions.isConfirmed(row)
+      : this.#find(row)?.finalCheck?.state === 'unanswered'
   }
 
   #endOf(report: DeathReport): number {

@@ -259,7 +259,7 @@ export class AdvertisedAddress {
     this.#conflicts.rememberAddress(row)
     this.#membership.own.moveTo(address)
     const suspected = this.#membership.refutation.release()
-    members.incarnation.set(row, Math.max(members.incarnation.get(row), suspected))
+    members.setIncarnation(row, Math.max(members.incarnation.get(row), suspected))
     self.identity = { ...self.identity, ip, boundIps, otherIp }
     this.#keys.warnIfPublic()
     outbox.toDetector({ type: 'self', self: self.identity })

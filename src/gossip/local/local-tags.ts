@@ -2,8 +2,8 @@
  * Changes this node's tags, like `Serf.SetTags`. The local table is updated immediately. The
  * command completes when the broadcast is done, or after `broadcastTimeout`.
  *
- * Gossip about a change ends within a second. An outage as short as that fails no probe, so the
- * member that missed the change cannot know it. Each change is therefore broadcast again.
+ * Gossip about a change ends within a second. A member that has missed it notices that only if
+ * it compares digests, and needs TCP to fetch it. For the others, a change is broadcast again.
  */
 import { BroadcastTimeout, ClusterLeft, TagsTooLarge } from '../../errors/errors.ts'
 import { maxTagsBytes } from '../../options/encryption.ts'
@@ -34,6 +34,7 @@ export class LocalTags {
   readonly #membership: Membership
   readonly #statuses: MemberStatuses
   readonly #announcer: Announcer
+  readonly #digestsFindGaps: () => boolean
   /** The size limit for encoded tags. */
   readonly #maxBytes: number
   #changes: PendingChange[] = []
@@ -51,12 +52,14 @@ export class LocalTags {
     membership: Membership,
     statuses: MemberStatuses,
     announcer: Announcer,
+    digestsFindGaps: () => boolean,
   ) {
     this.#context = context
     this.#environment = environment
     this.#membership = membership
     this.#statuses = statuses
     this.#announcer = announcer
+    this.#digestsFindGaps = digestsFindGaps
     this.#maxBytes = maxTagsBytes(context.settings)
   }
 
@@ -137,7 +140,8 @@ export class LocalTags {
 
   /**
    * In a small cluster this node reaches all members itself. In a large one its peers must forward
-   * the message, which takes a new incarnation and costs as much as the change, so that is done once.
+   * the message, which takes a new incarnation and costs as much as the change, so that is done once,
+   * and only if digests would not show the gap.
    */
   #repeat(): void {
     const { broadcasts, clock, members, self } = this.#context
@@ -145,7 +149,7 @@ export class LocalTags {
     this.#repeatTimes = this.#repeatTimes.filter((time) => time > clock.now)
     if (broadcasts.membership.has(self.row) || !this.#mayRepeat) return
     if (this.#isSmallCluster) this.#announcer.broadcastAlive(self.row)
-    else if (isFirst) this.#membership.own.update(members.meta(self.row).slice())
+    else if (isFirst && !this.#digestsFindGaps()) this.#membership.own.update(members.meta(self.row).slice())
   }
 
   get #mayRepeat(): boolean {

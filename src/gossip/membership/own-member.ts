@@ -59,7 +59,7 @@ export class OwnMember {
     members.setAddressAndMeta(row, writtenAs(this.#ownForm, address), meta)
     members.setVersions(row, versions, 0)
     members.port[row] = identity.port
-    members.incarnation.set(row, before + 1)
+    members.setIncarnation(row, before + 1)
     members.setState(row, NODE_STATE.alive, clock.now)
     this.process.begin(before > 0)
     this.#announcer.broadcastAlive(row)
@@ -77,7 +77,7 @@ export class OwnMember {
     const isNew = !members.hasMeta(row, meta, 0, meta.length)
     const before = members.snapshot(row)
     members.setAddressAndMeta(row, writtenAs(this.#ownForm, members.address(row)), meta)
-    members.incarnation.set(row, nextIncarnation(members.incarnation.get(row)))
+    members.setIncarnation(row, nextIncarnation(members.incarnation.get(row)))
     this.#announcer.broadcastAlive(row, finished)
     counters.add('memberlist.msg.alive')
     if (isNew) this.#statuses.onUpdate(row, before)

@@ -47,6 +47,7 @@ export class OwnProcess {
       id: self.identity.shareId ?? settings.processId,
       generation: ((clock.now + wallOffsetMs()) / GENERATION_MS) >>> 0,
       isShared: settings.share !== undefined,
+      comparesLists: settings.pushPullInterval > 0 && settings.probeInterval > 0,
     }
     members.setOwnStamp(self.row, this.#stamp)
   }

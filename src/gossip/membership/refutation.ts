@@ -67,7 +67,7 @@ export class Refutation {
       counters.add('drop.incarnation')
       return
     }
-    members.incarnation.set(self.row, incarnation)
+    members.setIncarnation(self.row, incarnation)
     counters.add('folkmoot.refuted')
     outbox.toDetector({ type: 'refuted' })
     this.#announcer.broadcastAlive(self.row)

@@ -2,22 +2,28 @@
  * Anti-entropy: the periodic push/pull with a random live member, like `memberlist.pushPull`. It
  * repairs what gossip has missed. The interval grows with the cluster.
  *
- * When many nodes join or return together, each broadcast misses some of them. memberlist leaves these
- * gaps until the next periodic push/pull. Here an extra one follows when the arrivals have stopped,
- * and is repeated while it brings members. An earlier one would be outdated at once, and would take the
- * CPU time that the arrivals need. The end of an outage of this node triggers one too.
+ * memberlist leaves each gap until then. Here `list-comparison.ts` finds it within a few probes.
+ *
+ * When many nodes join or return together, gaps are likely, and a newcomer does not probe yet. So when
+ * the arrivals have stopped, one member is asked for its digest, and an extra push/pull follows unless
+ * it is the same. Serf agents and releases up to 0.7 have no digest, and always get that push/pull. It
+ * is repeated while it brings members. An earlier one would be outdated at once, and would take the
+ * CPU time that the arrivals need. The end of an outage of this node triggers a push/pull too.
  *
  * Probes need only UDP, so nothing else detects blocked TCP: the member stays alive, but nobody can
  * join through it and missed events do not arrive. A member that is still alive some time after a
  * failed push/pull is therefore reported.
  */
+
 import { Throttle } from '../../util/rate-limits.ts'
 import { formatAddress, formatIp } from '../../wire/address.ts'
 import type { GossipContext } from '../context.ts'
 import type { Exchange } from '../streams/exchange.ts'
 import { chooseRows } from '../table/node-list.ts'
 import { NODE_STATE, pushPullPeriod } from '../table/protocol-rules.ts'
+import { ListComparison } from './list-comparison.ts'
 import type { PushPull } from './push-pull.ts'
+import { probeUnlisted } from './unlisted-members.ts'
 
 /** Of `runSoon`. */
 const EXTRA_PUSH_PULLS = 3
@@ -51,12 +57,15 @@ interface Failure {
 }
 
 export class AntiEntropy {
+  readonly comparison: ListComparison
   readonly #context: GossipContext
   readonly #pushPull: PushPull
   /** When the last join or extra push/pull has ended; `Infinity` while such a push/pull runs. */
   #syncedAt = Number.NEGATIVE_INFINITY
   /** The extra push/pulls that follow even if none brings a member. */
   #extras = 0
+  /** Set while those of `runSoon` remain. They also fetch user events, which no digest covers. */
+  #needsStates = false
   #retriesLeft = 0
   #extraAt = Number.POSITIVE_INFINITY
   /** Arrivals do not postpone the extra push/pull beyond this time. */
@@ -73,6 +82,7 @@ export class AntiEntropy {
   constructor(context: GossipContext, pushPull: PushPull) {
     this.#context = context
     this.#pushPull = pushPull
+    this.comparison = new ListComparison(context, (row, done) => this.#fillGaps(row, done))
   }
 
   begin(): void {
@@ -89,6 +99,7 @@ export class AntiEntropy {
   /** Starts a few push/pulls, the first immediately, for a node that may have missed a lot. */
   runSoon(): void {
     this.#extras = EXTRA_PUSH_PULLS
+    this.#needsStates = true
     this.#planExtra(0)
   }
 
@@ -122,7 +133,7 @@ export class AntiEntropy {
     if (now >= this.#catchUp.at) this.#startCatchUp()
     if (now >= this.#extraAt) {
       this.#extras -= 1
-      this.#exchangeExtra()
+      this.#onExtraDue()
     }
     if (now < this.#periodicAt) return
     this.#planPeriodic(now)
@@ -134,22 +145,33 @@ export class AntiEntropy {
 
   #startCatchUp(): void {
     this.#catchUp.at = Number.POSITIVE_INFINITY
-    if (!this.#exchange(() => undefined, this.#catchUp.row)) return
+    const row = this.#choosePartner(this.#catchUp.row)
+    if (row === undefined) return
+    this.#fillGaps(row, () => undefined)
     this.#catchUpTimes.shift()
     this.#catchUpTimes.push(this.#context.clock.now)
   }
 
+  /** A push/pull for a node that may have missed departures too. */
+  #fillGaps(row: number, done: (error: string) => void): void {
+    this.#exchangeWith(row, done, (state) => this.#context.tasks.add(probeUnlisted(this.#context, state)))
+  }
+
   /** Starts a push/pull with the preferred member, or else a random one. Returns whether there is one. */
   #exchange(done: (error: string) => void, preferred = -1): boolean {
-    const { members, random, self } = this.#context
-    const isPartner = (row: number) => row !== self.row && members.state[row] === NODE_STATE.alive
-    const isPreferred = preferred >= 0 && members.isUsed(preferred) && isPartner(preferred)
-    const [row] = isPreferred ? [preferred] : chooseRows(members.list, random, 1, isPartner)
+    const row = this.#choosePartner(preferred)
     if (row !== undefined) this.#exchangeWith(row, done)
     return row !== undefined
   }
 
-  #exchangeWith(row: number, done: (error: string) => void): void {
+  #choosePartner(preferred = -1): number | undefined {
+    const { members, random, self } = this.#context
+    const isPartner = (row: number) => row !== self.row && members.state[row] === NODE_STATE.alive
+    const isPreferred = preferred >= 0 && members.isUsed(preferred) && isPartner(preferred)
+    return isPreferred ? preferred : chooseRows(members.list, random, 1, isPartner)[0]
+  }
+
+  #exchangeWith(row: number, done: (error: string) => void, onMerged?: Exchange['onMerged']): void {
     const { members } = this.#context
     const [name, ip, port] = [members.name(row).slice(), formatIp(members.address(row)), members.port[row]]
     const ended: Exchange['done'] = (error, { overload }) => {
@@ -157,9 +179,11 @@ export class AntiEntropy {
       // An overloaded member is still reachable.
       if (error !== '' && overload === undefined) this.#noteFailure(address, name, error)
       else if (this.#failures.delete(address)) this.#countFailures()
+      this.comparison.onPushPullEnded()
       done(error)
     }
-    this.#pushPull.startWith(name, ip, port, { reason: 'sync', oldEvents: 'unasked', done: ended })
+    this.comparison.onPushPullStarted()
+    this.#pushPull.startWith(name, ip, port, { reason: 'sync', oldEvents: 'unasked', onMerged, done: ended })
   }
 
   #noteFailure(address: string, name: Uint8Array, error: string): void {
@@ -223,14 +247,23 @@ export class AntiEntropy {
     return (waitMs + lateness.slackMs) * (0.5 + random.next() / 2)
   }
 
-  #exchangeExtra(): void {
+  #onExtraDue(): void {
     this.#extraAt = Number.POSITIVE_INFINITY
     this.#extraLatestAt = Number.POSITIVE_INFINITY
     if (this.#extras > 0) this.#planExtra()
+    const row = this.#choosePartner()
+    const needsState = this.#needsStates
+    this.#needsStates &&= this.#extras > 0
+    if (row === undefined) return
+    if (needsState) this.#exchangeExtra(row)
+    else this.comparison.compareWith(row, () => this.#exchangeExtra(row))
+  }
+
+  #exchangeExtra(row: number): void {
     const isRunning = this.#exchange((error) => {
       this.#syncedAt = this.#context.clock.now
       if (error !== '' && this.#retriesLeft-- > 0) this.#planExtra(this.#drawExtraWaitMs())
-    })
+    }, row)
     if (isRunning) this.#syncedAt = Number.POSITIVE_INFINITY
   }
 

@@ -111,6 +111,7 @@ export class PushPull {
   *#mergeAnswer(state: RemoteState, exchange: Exchange, done: Exchange['done']): Generator<void, void> {
     const merged = yield* this.#merger.merge(state, exchange.oldEvents, exchange.reason)
     this.#report(merged)
+    if (merged.error === '') exchange.onMerged?.(state)
     done(merged.error, merged)
   }
 

@@ -36,10 +36,15 @@ export interface Findings {
   newNames?: readonly string[]
 }
 
+/** The encoded members of a peer's state. */
+export type PeerNodes = Pick<Extract<StreamStep, { kind: 'push-pull' }>, 'bytes' | 'nodes' | 'nodesStart'>
+
 /** An outgoing push/pull. `done` is called once, with the error or an empty string. */
 export interface Exchange {
   reason: Reason
   oldEvents: OldEvents
+  /** Called before `done` if the peer's state was merged. */
+  onMerged?: ((state: PeerNodes) => void) | undefined
   done(error: string, findings: Findings): void
 }
 

@@ -6,6 +6,7 @@ import { grownLength, NumberColumn } from '../../util/columns.ts'
 import type { ProcessStamp } from '../../wire/messages/process-stamp.ts'
 
 const FIRST_INCARNATION = 1
+const FLAG = { isShared: 1, comparesLists: 2 } as const
 
 export class ProcessStamps {
   /** By row. Entry 0 stands for all rows without one. */
@@ -15,7 +16,7 @@ export class ProcessStamps {
   readonly #generation = new NumberColumn(1)
   readonly #since = new NumberColumn(1)
   readonly #incarnation = new NumberColumn(1)
-  readonly #isShared = new NumberColumn(1)
+  readonly #flags = new NumberColumn(1)
   readonly #listedAt = new NumberColumn(1)
   readonly #onFirstStamp: (row: number) => void
 
@@ -33,7 +34,8 @@ export class ProcessStamps {
       generation: this.#generation.get(entry),
       since: this.#since.get(entry),
       incarnation: this.#incarnation.get(entry),
-      isShared: this.#isShared.get(entry) === 1,
+      isShared: (this.#flags.get(entry) & FLAG.isShared) !== 0,
+      comparesLists: (this.#flags.get(entry) & FLAG.comparesLists) !== 0,
     }
   }
 
@@ -52,7 +54,10 @@ export class ProcessStamps {
     this.#generation.set(entry, stamp.generation)
     this.#since.set(entry, stamp.since)
     this.#incarnation.set(entry, stamp.incarnation)
-    this.#isShared.set(entry, Number(stamp.isShared))
+    this.#flags.set(
+      entry,
+      (stamp.isShared ? FLAG.isShared : 0) | (stamp.comparesLists ? FLAG.comparesLists : 0),
+    )
     this.#listedAt.set(entry, listedAt)
   }
 
@@ -74,7 +79,7 @@ export class ProcessStamps {
     if (row >= this.#entry.length) this.#entry.lengthen(grownLength(this.#entry.length, row + 1))
     if (entry >= this.#id.length) {
       const numbers = [this.#id, this.#generation, this.#since, this.#incarnation]
-      for (const column of [...numbers, this.#isShared, this.#listedAt])
+      for (const column of [...numbers, this.#flags, this.#listedAt])
         column.lengthen(grownLength(entry, entry + 1))
     }
     this.#entry.set(row, entry)

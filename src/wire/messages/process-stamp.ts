@@ -15,9 +15,13 @@ export interface ProcessStamp {
   /** The member's incarnation when it made this stamp. */
   incarnation: number
   isShared: boolean
+  /** Its probes carry the digest of its member list. Releases up to 0.7 drop this when they pass a stamp on. */
+  comparesLists?: boolean
 }
 
 const MIN_NUMBERS = 4
+/** Each further number is a property. `shared` comes first, since releases up to 0.7 read only one. */
+const PROPERTY = { shared: 1, comparesLists: 2 } as const
 const READER = new Reader()
 
 /** Compares two generations, which wrap around. */
@@ -45,17 +49,24 @@ export function stampAt(bytes: Uint8Array, at: number): ProcessStamp | undefined
           generation: reader.uint(U32),
           since: reader.uint(U32),
           incarnation: reader.uint(U32),
-          isShared: count > MIN_NUMBERS && reader.uint(U32) === 1,
+          isShared: false,
+          comparesLists: false,
         }
+  for (let i = MIN_NUMBERS; stamp !== undefined && i < count; i++) {
+    const property = reader.uint(U32)
+    stamp.isShared ||= property === PROPERTY.shared
+    stamp.comparesLists ||= property === PROPERTY.comparesLists
+  }
   reader.release()
   return stamp?.id === 0 ? undefined : stamp
 }
 
 export function writeStamp(writer: Writer, stamp: ProcessStamp): void {
-  writer.array(MIN_NUMBERS + Number(stamp.isShared))
+  writer.array(MIN_NUMBERS + Number(stamp.isShared) + Number(stamp.comparesLists === true))
   writer.uint(stamp.id)
   writer.uint(stamp.generation)
   writer.uint(stamp.since)
   writer.uint(stamp.incarnation)
-  if (stamp.isShared) writer.uint(1)
+  if (stamp.isShared) writer.uint(PROPERTY.shared)
+  if (stamp.comparesLists) writer.uint(PROPERTY.comparesLists)
 }

@@ -42,10 +42,10 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
   'mirror updated before the table': {
     source: 'src/gossip/membership/membership.ts',
     changes: [
-      ['members.incarnation.set(row, claim.incarnation)', ''],
+      ['members.setIncarnation(row, claim.incarnation)', ''],
       [
         '    if (wasActive) this.restarts',
-        '    this.#context.members.incarnation.set(row, claim.incarnation); if (wasActive) this.restarts',
+        '    this.#context.members.setIncarnation(row, claim.incarnation); if (wasActive) this.restarts',
       ],
     ],
   },
@@ -99,7 +99,7 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
   },
   'tags change and the incarnation does not': {
     source: 'src/gossip/membership/own-member.ts',
-    changes: [['members.incarnation.set(row, nextIncarnation(members.incarnation.get(row)))', '']],
+    changes: [['members.setIncarnation(row, nextIncarnation(members.incarnation.get(row)))', '']],
   },
   'an event of another member is dropped': {
     source: 'src/gossip/events/event-buffer.ts',

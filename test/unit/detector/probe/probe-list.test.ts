@@ -70,3 +70,18 @@ test('tells the members of a row apart across the wrap of their instances', () =
     list.apply({ ...peer, instance, address: Uint8Array.of(127, 0, 0, 2), name: utf8(`p${instance}`) })
   assert.deepEqual([list.isCurrent(1, 0), list.isCurrent(1, 2 ** 32 - 1)], [true, false])
 })
+
+test('probes a preferred peer next, and all pending ones after it', () => {
+  for (const index of [0, 4]) {
+    const ring = ringOf(6)
+    ring.next()
+    ring.next()
+    const row = ring.order[index]
+    const expected = [row, ...ring.order.slice(2).filter((other) => other !== row)]
+    ring.prefer(row, 1)
+    assert.deepEqual(
+      expected.map(() => ring.next()?.row),
+      expected,
+    )
+  }
+})

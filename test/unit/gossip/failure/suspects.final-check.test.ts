@@ -136,18 +136,18 @@ test('postpones a death if it wakes late, since a refutation may be unread', () 
   const lone = beforeFinalCheck()
   lone.advance(1_900)
   lone.wakeLate(600)
-  lone.advance(1_000)
+  lone.advance(200)
   assert.ok(!hasFailed(lone))
 })
 
-test('declares a death at most ten intervals and three turns later, however late its turns are', () => {
+test('declares a death at most three turns later in a small cluster, however late its turns are', () => {
   const lone = beforeFinalCheck()
   const turnMs = 2_500
   lone.advance(1_900)
   const timeoutAt = lone.now + 101
   while (lone.stats().suspicions > 0 && lone.now < timeoutAt + 60_000) lone.wakeLate(turnMs)
   const delayMs = lone.now - timeoutAt
-  assert.ok(delayMs > 2 * turnMs && delayMs <= 10_000 + 3 * turnMs, `${delayMs} ms`)
+  assert.ok(delayMs > turnMs && delayMs <= 3 * turnMs, `${delayMs} ms`)
 })
 
 test('keeps the deadlines of its record apart', () => {
@@ -217,6 +217,32 @@ test('accepts their dead message without a check', () => {
   lone.receive(dead(`m${unwatched}`, 1, `m${watched}`))
   assert.deepEqual([hasFailed(lone, `m${unwatched}`), checksOf(lone, unwatched)], [true, 0])
 })
+
+test('declares a death at most ten intervals and three turns later among 100, however late its turns are', () => {
+  const { lone, watched, accuse, timeoutMs } = clusterOf(100)
+  const turnMs = 2_500
+  accuse(watched)
+  const timeoutAt = lone.now + timeoutMs
+  lone.advance(timeoutMs - 100)
+  while (lone.stats().suspicions > 0 && lone.now < timeoutAt + 60_000) lone.wakeLate(turnMs)
+  const delayMs = lone.now - timeoutAt
+  assert.ok(delayMs > 3 * turnMs && delayMs <= 10_000 + 3 * turnMs, `${delayMs} ms`)
+})
+
+for (const [when, accusers, extraMs] of [
+  ['about its unconfirmed suspicion', ['self'], 0],
+  ['in its final check', ['a', 'b', 'c'], 2_050],
+] as const)
+  test(`does not fail a healthy member by an outdated response to a request ${when}`, () => {
+    const { lone, watched, unwatched, accuse, timeoutMs } = clusterOf(20)
+    accuse(unwatched, [...accusers])
+    lone.advance(timeoutMs + extraMs)
+    assert.ok(lone.hasGossiped(suspect(`m${unwatched}`, 0, 'self')), 'it has asked')
+    lone.receive(dead(`m${unwatched}`, 1, `m${watched}`))
+    lone.answerChecks('alive')
+    lone.advance(1_000)
+    assert.equal(hasFailed(lone, `m${unwatched}`), false)
+  })
 
 const returned = [dead('x', 1, 'x'), alive({ incarnation: 2, name: 'x' })]
 for (const [who, messages] of [

@@ -154,7 +154,7 @@ test('outranks an earlier process whose clock was ahead', () => {
   lone.receive(alive({ incarnation: 4, name: 'self', address: [127, 0, 0, 1], stamp }))
   const { members, self } = lone.gossip.context
   const own = { id: 1, generation: 2 ** 30 + 1, since: 5, incarnation: 5, isShared: false }
-  assert.deepEqual(members.stamp(self.row), own)
+  assert.deepEqual(members.stamp(self.row), { ...own, comparesLists: true })
 })
 
 test('orders processes across the wrap of their generations', () => {

@@ -1,0 +1,31 @@
+/** Responses to a request about a member that has failed or left long ago. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { alive, dead, hex, LoneGossip, suspect } from '../../../support/actors/gossip-alone.ts'
+
+const ASKER_PORT = 8_001
+
+function responses(size: number, comparesLists: boolean, accuser: string): string[] {
+  const lone = new LoneGossip({ pushPullInterval: 0 })
+  const stamp = { id: 1, generation: 1, since: 1, incarnation: 1, isShared: false, comparesLists }
+  lone.receive(alive({ incarnation: 1, name: 'asker', port: ASKER_PORT, stamp }))
+  for (let i = 2; i < size; i++) lone.receive(alive({ incarnation: 3, name: `m${i}` }))
+  lone.receive(dead('m2', 3, accuser))
+  lone.advance(120_000)
+  assert.equal(lone.stats().listed, size - 1, 'it is forgotten')
+  lone.toDetector.length = 0
+  lone.receive(suspect('m2', 0, 'asker'))
+  return lone.sentTo(ASKER_PORT)
+}
+
+const DEAD = hex(dead('m2', 3, 'self'))
+
+test('responds that it is dead', () => assert.deepEqual(responses(20, true, 'm3'), [DEAD]))
+
+test('does not respond that it has left, which would not be checked', () =>
+  assert.deepEqual(responses(20, true, 'm2'), [DEAD]))
+
+test('responds to an older release only where that checks each dead message', () => {
+  assert.deepEqual(responses(16, false, 'm3'), [DEAD])
+  assert.deepEqual(responses(17, false, 'm3'), [])
+})

@@ -1,0 +1,91 @@
+/** Which results of comparing digests start a push/pull. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { alive, LoneGossip, suspect } from '../../../support/actors/gossip-alone.ts'
+import { utf8 } from '../../../support/text.ts'
+
+const STAMP = { id: 1, generation: 1, since: 1, incarnation: 1, isShared: false, comparesLists: true }
+
+/** The peers have just arrived. Each has its row as its name and port. */
+function arrived(peers: number): LoneGossip {
+  const lone = new LoneGossip({ pushPullInterval: 3_600_000 })
+  for (let row = 1; row <= peers; row++)
+    lone.receive(alive({ incarnation: 1, name: `${row}`, port: row, stamp: STAMP }))
+  return lone
+}
+
+function atRest(peers = 3): LoneGossip {
+  const lone = arrived(peers)
+  lone.advance(120_000)
+  lone.dialled.length = 0
+  return lone
+}
+
+function compare(lone: LoneGossip, row: number, difference: number): void {
+  lone.gossip.receive({ type: 'list-compared', name: utf8(`${row}`), difference }, lone.now)
+}
+
+/** Returns the ports that are dialled, all of which refuse. */
+function dialledAfter(lone: LoneGossip, differences: readonly number[], pauseMs = 500, row = 2): number[] {
+  return differences.flatMap((difference) => {
+    compare(lone, row, difference)
+    const ports = lone.answerPings()
+    lone.advance(pauseMs)
+    return ports
+  })
+}
+
+for (const [what, differences, pauseMs, ports] of [
+  ['a difference that lasts, although other lists agree', [7, 0, 7], 500, [2]],
+  ['nothing but differences', [7, 8, 9], 500, [2]],
+  ['a difference that may be news on its way', [7, 7, 7, 0], 200, []],
+  ['passing differences', [7, 8, 0, 9, 10, 0], 500, []],
+  ['a difference that is rarely seen', [7, 0, 7], 3_000, []],
+] as const)
+  test(`starts ${ports.length} push/pulls for ${what}`, () =>
+    assert.deepEqual(dialledAfter(atRest(), differences, pauseMs), ports))
+
+test('ignores the digests of a stranger', () =>
+  assert.deepEqual(dialledAfter(atRest(), [7, 7, 7], 500, 99), []))
+
+test('waits while many members are suspected', () => {
+  const lone = atRest(40)
+  for (let row = 10; row < 18; row++) lone.receive(suspect(`${row}`, 1, '1'))
+  assert.deepEqual(dialledAfter(lone, [7, 7, 7]), [])
+})
+
+test('backs off while TCP is blocked', () =>
+  assert.equal(dialledAfter(atRest(), new Array(600).fill(7)).length, 6))
+
+/** The row of the next member that is asked for its digest. */
+function nextAsked(lone: LoneGossip): number {
+  for (let waitedMs = 0; waitedMs < 1_000; waitedMs += 10) {
+    lone.advance(10)
+    for (const mail of lone.toDetector.splice(0)) if (mail.type === 'compare-list') return mail.row
+  }
+  assert.fail('no member was asked')
+}
+
+for (const [answer, difference, waitMs, pushPulls] of [
+  ['agrees', 0, 5_000, 0],
+  ['differs', 7, 0, 1],
+  ['is lost', undefined, 500, 1],
+] as const)
+  test(`starts ${pushPulls} push/pulls after several arrivals if the requested digest ${answer}`, () => {
+    const lone = arrived(6)
+    const row = nextAsked(lone)
+    if (difference !== undefined) compare(lone, row, difference)
+    lone.advance(waitMs)
+    assert.equal(lone.dialled.length, pushPulls)
+  })
+
+for (const [state, differences, incarnation] of [
+  ['agree', [0, 0, 0, 0, 0, 0, 0], 2],
+  ['keep changing', [7, 0, 8, 0, 9, 0, 10], 3],
+] as const)
+  test(`gossips new tags ${incarnation - 1} times in a large cluster whose lists ${state}`, () => {
+    const lone = atRest(40)
+    lone.command({ type: 'set-tags', tags: { role: 'web' } })
+    dialledAfter(lone, differences)
+    assert.equal(lone.gossip.context.members.incarnation.get(0), incarnation)
+  })
