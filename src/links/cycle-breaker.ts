@@ -27,6 +27,8 @@ const GROWTH_PER_TICK = { bytes: 2 ** 20, messages: 64 } as const
 const GUESS_QUEUE_SHARE = 1 / 4
 /** The lead of later calls over the publishers that feed a possible cycle, which saves a second deadlock. */
 const HANDLER_LEAD_BYTES = 2 * 2 ** 20
+/** The first release ends the count, so the other steps of the cycle are recognized a little earlier. */
+const MIN_STEP_CHAIN_LENGTH = CYCLE_LENGTH - 4
 /** The oldest step is forgotten, and is found again at its next deadlock. */
 const MAX_CYCLE_STEPS = 1_024
 
@@ -95,7 +97,9 @@ export class CycleBreaker {
       for (const { wait, chain } of waiters) {
         if (wait.lane.stillTicks < REPORT_TICKS) continue
         possible = Math.max(possible, chain.possible + 1)
-        if (own !== undefined) certain = Math.max(certain, chain.certain + 1)
+        if (own === undefined) continue
+        certain = Math.max(certain, chain.certain + 1)
+        if (chain.certain >= MIN_STEP_CHAIN_LENGTH) this.#steps.add(stepOf(stall.topic, wait.lane.topic))
       }
       stall.caller.onWaiting(stall.topic, writeWaitChain({ possible, certain }))
       return [stall, waiters]
@@ -125,6 +129,8 @@ export class CycleBreaker {
       this.#steps.add(step)
       if (outbox.hasRoomForCycle(topic, stalledTopic)) outbox.release(wait, 0)
       else outbox.releaseOverfull(wait)
+    } else if (this.isStep(wait.handlerTopic, topic) && spareBytes > 0) {
+      outbox.release(wait, 0)
     } else if (stillTicks >= LAST_RESORT_TICKS) {
       if (spareBytes > 0) outbox.release(wait, spareBytes)
     } else if (stillTicks >= STALL_TICKS && chain.possible >= CYCLE_LENGTH) {
