@@ -139,6 +139,9 @@ export class CycleBreaker {
       if (wait.handlerTopic === NO_HANDLER) wait.lane.raiseLimit(stalledTopic, HANDLER_LEAD_BYTES)
       // The first calls of such a topic are outside the scope, and may have filled the queue by themselves.
       if (spareBytes + (isOwnTopic ? wait.bytes : 0) > 0) outbox.release(wait, growthOf(waiter))
+      // Without `concurrency`, one round of calls can do the same in any cycle.
+      else if (wait.lane.chain.possible >= CYCLE_LENGTH && wait.bytes > outbox.bytes / 2)
+        outbox.releaseOverfull(wait, 0)
     }
   }
 }
