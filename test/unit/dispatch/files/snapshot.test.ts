@@ -202,7 +202,7 @@ for (const seed of [1, 2, 3, 4, 5])
   test(`keeps the order of its lines when a compaction fails on a slow disk: seed ${seed}`, () => {
     const [lone, random] = [new LoneSnapshot(seed), new SeededRandom(seed)]
     // A few more lines make the file long enough for a compaction.
-    lone.disk.write(PATH, utf8(`#${'-'.repeat(131_000)}\n`))
+    lone.disk.write(PATH, utf8('# a remark\n'.repeat(11_910)))
     lone.restart()
     lone.disk.mode = 'no-new-files'
     // Each member leaves when the next one joins, so a line that is out of order brings one back.

@@ -124,3 +124,11 @@ test('a poll that a proxy responds to is an outage', async (t) => {
   await time.advance(500)
   assert.ok(outcomes[5].result instanceof StoreUnavailable)
 })
+
+test('sends no further poll while one is under way', async (t) => {
+  const { store, time, wait } = await setUp(t, 6, 1_000)
+  await wait()
+  store.responseDelayOf = () => 2_000
+  await time.advance(2_900)
+  assert.equal(store.requestsTo(/txn/).length, 1)
+})
