@@ -13,6 +13,8 @@ export function loginsOf(given: EtcdUser | (() => EtcdUser)): Logins {
   return (copy = first) => {
     const current = readUser(given)
     if (current === undefined) return [copy]
+    // The object was filled in after the call.
+    if (copy.name === '') return [current]
     // With another plain name, the object has been reused for another user.
     if (current.name !== copy.name) return isGetter(given, 'name') ? [current] : [copy]
     if (current.password === copy.password) return [copy]

@@ -35,7 +35,8 @@ export class TlsOption {
     const given = this.#given
     if (typeof given === 'function') return given()
     const getters = Object.keys(given).filter((name) => isGetter(given, name))
-    return { ...copy, ...copyValues(given, getters) }
+    const entries = getters.map((name) => [name, readGetter(given, name, valueAt(copy, name))])
+    return { ...copy, ...Object.fromEntries(entries.filter(([, value]) => value !== undefined)) }
   }
 
   /** A replacement for a copy that has failed. Undefined if the object has no other certificates. */
@@ -54,6 +55,24 @@ export class TlsOption {
     const entries = Object.entries(copyValues(this.#given, names))
     return Object.fromEntries(entries.filter(([, value]) => value?.length > 0))
   }
+}
+
+/**
+ * Returns the copied value while the getter is empty or throws. Without such a value, the error fails the
+ * connection, because Node.js would trust all public authorities in place of a missing `ca`.
+ */
+function readGetter(given: object, name: string, copied: unknown): unknown {
+  try {
+    const value = valueAt(given, name)
+    return isEmpty(value) ? copied : value
+  } catch (error) {
+    if (isEmpty(copied)) throw error
+    return copied
+  }
+}
+
+function isEmpty(value: unknown): boolean {
+  return value === undefined || value === null || value === '' || valueAt(value, 'length') === 0
 }
 
 /** Leaves out what is undefined, and a getter that throws, as one does while its file is replaced. */

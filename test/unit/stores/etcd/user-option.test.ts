@@ -84,3 +84,12 @@ test('needs a name and a password', () => {
   for (const user of [null, 'shop', { name: 'shop' }, { password: 'old' }])
     assert.throws(() => Reflect.apply(loginsOf, undefined, [user]), InvalidOption)
 })
+
+test('uses an object that was empty at the call, and then keeps its name', async () => {
+  const user = { name: '', password: '' }
+  const logIn = setUp(user)
+  Object.assign(user, { name: 'shop', password: 'old' })
+  assert.deepEqual(await logIn('shop:old'), ['shop:old'])
+  user.name = 'admin'
+  assert.deepEqual(await logIn(), ['shop:old'])
+})

@@ -146,3 +146,27 @@ test('reads a getter for each connection, and uses its first value while it thro
   read = () => assert.fail('the file is gone')
   assert.deepEqual(option.read(), { ca: 'first' })
 })
+
+test('does not fall back to the public authorities if a getter has always thrown', async (t) => {
+  let read = (): string => assert.fail('the file is missing')
+  const { ask, seen } = await setUp(t, {
+    get ca() {
+      return read()
+    },
+  })
+  await assert.rejects(ask(), { name: 'StoreUnavailable', message: /the file is missing/ })
+  assert.equal(seen.connections, 0)
+  read = () => STORE.cert
+  await ask()
+})
+
+test('uses the first value of a getter whose source was erased', async (t) => {
+  let ca = STORE.cert
+  const { ask } = await setUp(t, {
+    get ca() {
+      return ca
+    },
+  })
+  ca = ''
+  await ask()
+})
