@@ -146,7 +146,7 @@ export class ConsulLock implements Lock {
 
   async write(holding: Holding, changes: Changes): Promise<Holding | 'over'> {
     const { session, version } = holding
-    const { status, body } = await this.#transact([
+    const operations = [
       { Verb: 'check-session', Key: this.#key, Session: session },
       // The flags identify this write, in case the response is lost.
       {
@@ -159,7 +159,8 @@ export class ConsulLock implements Lock {
       ...Object.entries(changes).map(([Key, value]) =>
         value === null ? { Verb: 'delete', Key } : { Verb: 'set', Key, Value: toBase64(value) },
       ),
-    ])
+    ]
+    const { status, body } = await this.#transact(operations, { kind: 'write' })
     if (status === 200) return { ...holding, version: indexIn(body, 1) }
     const read = { parameters: ['consistent'], timeout: this.ttl / 3 }
     const entry = valueAt((await readKey(this.#ask, this.#writesKey, read)).body, 0)

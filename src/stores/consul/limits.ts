@@ -6,6 +6,8 @@ export const CONSUL_LIMITS: RequestLimits = {
   slowTimeoutFraction: 1 / 32,
   maxRenewals: 64,
   maxOtherRequests: 48,
+  // Jobs can write all the time. With more, a few processes would leave no connection for their renewals.
+  maxWrites: 16,
 }
 
 export const MAX_IDLE_CONNECTIONS = 4

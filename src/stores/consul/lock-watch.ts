@@ -2,9 +2,9 @@
  * Waits for the release of locks. Consul accepts 200 connections from all processes of a host together,
  * and a blocking query can watch only one key or one prefix. So:
  *
- * - The first few keys get a query each.
- * - Further keys share a listing of their common prefix.
- * - If that listing is refused, or consists mostly of other keys, the further keys are polled.
+ * - A few keys get a query each.
+ * - More keys share a listing of their common prefix, which the first few join when their queries end.
+ * - If that listing is refused, or consists mostly of other keys, the keys are polled.
  */
 import type { AskStore } from '../lead/requests.ts'
 import { type LockState, lockStateIn, queryOf, readKey } from './key-reads.ts'
@@ -17,7 +17,7 @@ export class LockWatch {
   readonly #ask: AskStore
   readonly #listing: LockListing
   readonly #poll: LockPoll
-  #keyQueries = 0
+  #waitingCalls = 0
 
   constructor(ask: AskStore) {
     this.#ask = ask
@@ -28,25 +28,26 @@ export class LockWatch {
   /** Resolves when a lock that was `held` appears to be free. */
   async whenFree(key: string, held: LockState, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted()
-    if (this.#keyQueries < MAX_KEY_QUERIES) return this.#watchKey(key, held, signal)
-    const outcome = await this.#listing.whenFree(key, signal)
-    if (outcome === 'unlisted') await this.#poll.whenReleased(key, held.session, signal)
+    this.#waitingCalls += 1
+    try {
+      if ((await this.#watchKey(key, held, signal)) === 'free') return
+      if ((await this.#listing.whenFree(key, signal)) === 'free') return
+      await this.#poll.whenReleased(key, held.session, signal)
+    } finally {
+      this.#waitingCalls -= 1
+    }
   }
 
-  async #watchKey(key: string, held: LockState, signal: AbortSignal): Promise<void> {
-    this.#keyQueries += 1
-    try {
-      let { index } = held
-      for (;;) {
-        const answer = await readKey(this.#ask, key, { ...queryOf(index), signal })
-        index = answer.index
-        // There was no response. The next query does not block, so it can fail over.
-        if (answer.body === undefined) continue
-        // If a proxy removes the index, no query can block, and the candidate retries after a pause.
-        if (lockStateIn(answer).session === '' || index === 0) return
-      }
-    } finally {
-      this.#keyQueries -= 1
+  async #watchKey(key: string, held: LockState, signal: AbortSignal): Promise<'free' | 'too many'> {
+    let { index } = held
+    while (this.#waitingCalls <= MAX_KEY_QUERIES) {
+      const answer = await readKey(this.#ask, key, { ...queryOf(index), signal })
+      index = answer.index
+      // There was no response. The next query does not block, so it can fail over.
+      if (answer.body === undefined) continue
+      // If a proxy removes the index, no query can block, and the candidate retries after a pause.
+      if (lockStateIn(answer).session === '' || index === 0) return 'free'
     }
+    return 'too many'
   }
 }

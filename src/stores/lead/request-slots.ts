@@ -19,6 +19,8 @@ export interface RequestLimits {
   /** The requests in flight, with or without a slot. */
   readonly maxRenewals: number
   readonly maxOtherRequests: number
+  /** How many of the other requests may be of the kind `write`. Default: all. */
+  readonly maxWrites?: number
 }
 
 /** Each kind gets this many slots even if the other kinds have taken all. */
@@ -49,9 +51,10 @@ export class RequestSlots {
     renewal: new Map(),
     take: new Map(),
     candidate: new Map(),
+    write: new Map(),
     other: new Map(),
   }
-  readonly #inFlight: Record<RequestKind, number> = { renewal: 0, take: 0, candidate: 0, other: 0 }
+  readonly #inFlight: Record<RequestKind, number> = { renewal: 0, take: 0, candidate: 0, write: 0, other: 0 }
   readonly #slotHolders = new Set<Entry>()
   #slowUntil = Number.NEGATIVE_INFINITY
   #cancelTimer: (() => void) | undefined
@@ -126,21 +129,23 @@ export class RequestSlots {
     return this.#firstOfEachKind().find(({ kind }) => this.#mayStart(kind))
   }
 
-  /** In the order of precedence. Candidates and other requests share the remaining slots equally. */
+  /** In the order of precedence. Candidates, writes and other requests share the remaining slots equally. */
   #firstOfEachKind(): Entry[] {
-    const { renewal, take, candidate, other } = this.#waiting
-    const rest = this.#inFlight.candidate < this.#inFlight.other ? [candidate, other] : [other, candidate]
-    return [renewal, take, ...rest].flatMap((queue) => queue.keys().next().value ?? [])
+    const rest: RequestKind[] = ['other', 'write', 'candidate']
+    rest.sort((a, b) => this.#inFlight[a] - this.#inFlight[b])
+    const kinds: RequestKind[] = ['renewal', 'take', ...rest]
+    return kinds.flatMap((kind) => this.#waiting[kind].keys().next().value ?? [])
   }
 
   #mayStart(kind: RequestKind): boolean {
-    const { maxRenewals, maxOtherRequests } = this.#limits
-    const { renewal, take, candidate, other } = this.#inFlight
+    const { maxRenewals, maxOtherRequests, maxWrites = maxOtherRequests } = this.#limits
+    const { renewal, take, candidate, write, other } = this.#inFlight
     if (kind === 'renewal') return renewal < maxRenewals && this.#hasSlotFor(kind)
     // The `ttl` is running, so it takes the place of the candidate's request that has just ended.
     if (kind === 'take') return take < maxOtherRequests
     if (kind === 'candidate' && this.#areRenewalsLate()) return false
-    return take + candidate + other < maxOtherRequests && this.#hasSlotFor(kind)
+    if (kind === 'write' && write >= maxWrites) return false
+    return take + candidate + write + other < maxOtherRequests && this.#hasSlotFor(kind)
   }
 
   #hasSlotFor(kind: RequestKind): boolean {

@@ -64,6 +64,18 @@ test('watches further keys with one listing', async (t) => {
   assert.equal(store.requestsTo(/\?index=/).length, 4)
 })
 
+test('gives up the connections of the first four keys while it waits for more', async (t) => {
+  const { store, time, change, wait } = await setUp(t, 5)
+  const { freed } = await wait()
+  store.requests.length = 0
+  await time.advance(12_000)
+  assert.equal(store.requestsTo(/recurse/).length, store.requests.length)
+  assert.deepEqual(freed(), [])
+  change('unlock', [0])
+  await time.advance(100)
+  assert.deepEqual(freed(), ['0'])
+})
+
 for (const cause of ['too large', 'refused'])
   test(`polls further keys if their listing is ${cause}`, async (t) => {
     const { store, time, change, wait } = await setUp(t, 70, cause === 'refused' ? 0 : 2_000)

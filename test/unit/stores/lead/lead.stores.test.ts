@@ -118,3 +118,15 @@ test('beyond its capacity, a process keeps its terms, warns, and takes the other
   store.responseDelayOf = () => 1
   await store.time.until(() => terms.length === 260)
 })
+
+test('slow writes leave the connections of Consul to the other processes of a host', async (t) => {
+  const store = new ModelStore(t, 'consul')
+  const { terms } = campaign(store, 80, 15_000)
+  await store.time.until(() => terms.length === 80)
+  store.responseDelayOf = ({ path }) => (path.endsWith('txn') ? 1_500 : 0)
+  store.requests.length = 0
+  const writes = terms.map(({ write }) => write({ key: 'value' }))
+  await store.time.advance(2_900)
+  assert.equal(store.requestsTo(/txn/).length, 2 * 16)
+  await store.time.settled(Promise.all(writes))
+})
