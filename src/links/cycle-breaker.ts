@@ -36,6 +36,7 @@ interface Waiter {
   readonly wait: PublisherWait
   readonly outbox: LinkOutbox
   readonly chain: WaitChain
+  readonly isToOwnMember: boolean
 }
 
 export class CycleBreaker {
@@ -99,7 +100,7 @@ export class CycleBreaker {
         possible = Math.max(possible, chain.possible + 1)
         if (own === undefined) continue
         certain = Math.max(certain, chain.certain + 1)
-        if (chain.certain >= MIN_STEP_CHAIN_LENGTH) this.#steps.add(stepOf(stall.topic, wait.lane.topic))
+        if (chain.certain >= MIN_STEP_CHAIN_LENGTH) this.#addStep(stall.topic, wait)
       }
       stall.caller.onWaiting(stall.topic, writeWaitChain({ possible, certain }))
       return [stall, waiters]
@@ -108,25 +109,30 @@ export class CycleBreaker {
 
   #waitersByHandler(): Map<string, Waiter[]> {
     const byHandler = new Map<string, Waiter[]>()
-    for (const { ledger, link } of this.#sender.peers) {
+    for (const { name, ledger, link } of this.#sender.peers) {
+      const isToOwnMember = name === this.#context.environment.nodeName
       for (const wait of ledger.outbox.waits) {
         // A receiver of Folkmoot 0.7 or older reports nothing.
         const chain = link?.supports('waitChains') ? wait.lane.chain : { possible: CYCLE_LENGTH, certain: 0 }
         const waiters = byHandler.get(wait.handlerTopic) ?? []
-        waiters.push({ wait, outbox: ledger.outbox, chain })
+        waiters.push({ wait, outbox: ledger.outbox, chain, isToOwnMember })
         byHandler.set(wait.handlerTopic, waiters)
       }
     }
     return byHandler
   }
 
+  #addStep(handlerTopic: string, { lane }: PublisherWait): void {
+    this.#steps.add(stepOf(handlerTopic, lane.topic))
+    if (handlerTopic === lane.topic) lane.leadsBack = true
+  }
+
   #makeRoom(stalledTopic: string, waiter: Waiter): void {
     const { wait, outbox, chain } = waiter
     const { topic, stillTicks } = wait.lane
-    const step = stepOf(stalledTopic, topic)
     const spareBytes = outbox.spareBytes(CYCLE_QUEUE_SHARE)
     if (isInCycle(stalledTopic, waiter)) {
-      this.#steps.add(step)
+      this.#addStep(stalledTopic, wait)
       if (outbox.hasRoomForCycle(topic, stalledTopic)) outbox.release(wait, 0)
       else outbox.releaseOverfull(wait)
     } else if (this.isStep(wait.handlerTopic, topic) && spareBytes > 0) {
@@ -134,15 +140,23 @@ export class CycleBreaker {
     } else if (stillTicks >= LAST_RESORT_TICKS) {
       if (spareBytes > 0) outbox.release(wait, spareBytes)
     } else if (stillTicks >= STALL_TICKS && chain.possible >= CYCLE_LENGTH) {
-      const isOwnTopic = topic === stalledTopic
-      if (isOwnTopic) this.#steps.add(step)
-      if (wait.handlerTopic === NO_HANDLER) wait.lane.raiseLimit(stalledTopic, HANDLER_LEAD_BYTES)
-      // The first calls of such a topic are outside the scope, and may have filled the queue by themselves.
-      if (spareBytes + (isOwnTopic ? wait.bytes : 0) > 0) outbox.release(wait, growthOf(waiter))
-      // Without `concurrency`, one round of calls can do the same in any cycle.
-      else if (wait.lane.chain.possible >= CYCLE_LENGTH && wait.bytes > outbox.bytes / 2)
-        outbox.releaseOverfull(wait, 0)
+      this.#growPossibleCycle(stalledTopic, waiter, spareBytes)
     }
+  }
+
+  #growPossibleCycle(stalledTopic: string, waiter: Waiter, spareBytes: number): void {
+    const { wait, outbox } = waiter
+    const isOwnTopic = wait.lane.topic === stalledTopic
+    // A handler that passes its topic on to another member may only be a relay.
+    if (isOwnTopic && waiter.isToOwnMember) this.#addStep(stalledTopic, wait)
+    if (wait.handlerTopic === NO_HANDLER) wait.lane.raiseLimit(stalledTopic, HANDLER_LEAD_BYTES)
+    // The first calls of such a topic are outside the scope, and may have filled the queue by themselves.
+    if (spareBytes + (isOwnTopic ? wait.bytes : 0) > 0) outbox.release(wait, growthOf(waiter))
+    // Handlers that publish through a queue of the application never enter the scope.
+    else if (isOwnTopic) outbox.releaseOverfull(wait, 0)
+    // Without `concurrency`, one round of calls can fill the queue of any cycle.
+    else if (wait.lane.chain.possible >= CYCLE_LENGTH && wait.bytes > outbox.bytes / 2)
+      outbox.releaseOverfull(wait, 0)
   }
 }
 
