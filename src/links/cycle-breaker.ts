@@ -66,6 +66,7 @@ export class CycleBreaker {
       if (waiters.some(({ wait }) => isProgressOf(stall, wait))) stall.caller.onSlow(stall.topic)
       for (const waiter of waiters) this.#makeRoom(stall.topic, waiter)
     }
+    if (this.#steps.size > 0) this.#releaseKnownSteps(stalls)
   }
 
   /** Passes a receiver's report on without waiting for a tick, since it must go round a cycle several times. */
@@ -77,6 +78,21 @@ export class CycleBreaker {
       for (const [{ topic }, waiters] of this.#report())
         for (const waiter of waiters) if (isInCycle(topic, waiter)) this.#makeRoom(topic, waiter)
     })
+  }
+
+  /** A call that kept waiting while the others move its cycle on would take up their `concurrency` for good. */
+  #releaseKnownSteps(backlogs: readonly Stall[]): void {
+    for (const waiter of [...this.#waitersByHandler().values()].flat()) {
+      const { wait, outbox } = waiter
+      if (outbox.spareBytes(CYCLE_QUEUE_SHARE) <= 0) continue
+      // Calls that started before their cycle was found look like the publishers that feed it.
+      const hasEarlyCalls = (backlog: Stall): boolean =>
+        this.isStep(backlog.topic, wait.lane.topic) &&
+        backlog.runningCalls().some(({ isScoped }) => !isScoped)
+      if (this.isStep(wait.handlerTopic, wait.lane.topic)) outbox.release(wait, 0)
+      else if (wait.handlerTopic === NO_HANDLER && backlogs.some(hasEarlyCalls))
+        outbox.release(wait, growthOf(waiter))
+    }
   }
 
   /** Tells the sender of each stalled topic its chain. Returns the publishers that may be its handlers. */
@@ -92,7 +108,9 @@ export class CycleBreaker {
       const waiters = own ?? byHandler.get(NO_HANDLER) ?? []
       // No report shows what a request waits for. One that is older than the running calls is not theirs.
       const mayAwaitRequest =
-        own === undefined && slowRequestAt !== undefined && slowRequestAt >= stall.firstArrival()
+        own === undefined &&
+        slowRequestAt !== undefined &&
+        stall.runningCalls().some(({ arrivedAt }) => arrivedAt <= slowRequestAt)
       let possible = mayAwaitRequest ? CYCLE_LENGTH : 0
       let certain = 0
       for (const { wait, chain } of waiters) {
@@ -135,8 +153,6 @@ export class CycleBreaker {
       this.#addStep(stalledTopic, wait)
       if (outbox.hasRoomForCycle(topic, stalledTopic)) outbox.release(wait, 0)
       else outbox.releaseOverfull(wait)
-    } else if (this.isStep(wait.handlerTopic, topic) && spareBytes > 0) {
-      outbox.release(wait, 0)
     } else if (stillTicks >= LAST_RESORT_TICKS) {
       if (spareBytes > 0) outbox.release(wait, spareBytes)
     } else if (stillTicks >= STALL_TICKS && chain.possible >= CYCLE_LENGTH) {

@@ -212,6 +212,8 @@ export class Call {
   /** Handlers whose promises are pending. */
   running = 0
   isDone = false
+  /** Whether its handlers run in the `handlerScope`. */
+  isScoped = false
   /** The subscriptions that wanted it when it entered a backlog. */
   subscriberCount = 0
   detached: DetachedCall | undefined

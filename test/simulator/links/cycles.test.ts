@@ -61,3 +61,24 @@ test('finishes a cycle that leads through a request, before that times out', asy
   await sim.advance('4s')
   assert.equal(answered, parts)
 })
+
+test('uses all of its concurrency once a cycle moves again', async (t) => {
+  const [parts, handlerMs, concurrency] = [16, 700, 4]
+  const sim = await simulate({ nodes: 2 })
+  t.after(() => sim.end())
+  let handled = 0
+  for (const [i, { cluster }] of sim.nodes.entries()) {
+    const send = (payload: Uint8Array) =>
+      cluster.publish(`step ${1 - i}`, payload, { name: sim.nodes[1 - i].name })
+    const split = async ({ payload }: Message) => {
+      await new Promise((resolve) => setTimeout(resolve, handlerMs))
+      if (payload[0]++ < 2) for (let part = 0; part < parts; part++) await send(payload)
+      handled += 1
+    }
+    cluster.subscribe(`step ${i}`, split, { concurrency })
+    void send(new Uint8Array(100_000))
+  }
+  const calls = 1 + parts + parts ** 2
+  await sim.advance((2 * calls * handlerMs) / concurrency)
+  assert.equal(handled, 2 * calls)
+})
