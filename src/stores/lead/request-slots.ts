@@ -5,12 +5,14 @@
  * A request needs one of a few slots. While the store responds slowly, a request that only waits for
  * its response passes its slot on. A slow store therefore gets more connections, of which only a few
  * are opening at any time. A fast store needs no more, and a silent one gets no more.
+ * Neither does a store whose rate of responses shows that it could not serve them in time.
  */
 import { StoreUnavailable } from '../../errors/stores.ts'
 import { onAbort } from '../../util/abort-signals.ts'
 import { TIMERS } from './clock.ts'
 import type { RequestKind } from './lock.ts'
 import type { StoreRequest } from './requests.ts'
+import { SlowResponses } from './slow-responses.ts'
 
 export interface RequestLimits {
   readonly slots: number
@@ -27,8 +29,8 @@ export interface RequestLimits {
 const RESERVED_SLOTS = 2
 /** No candidate starts while a renewal has waited for this fraction of its timeout. */
 const LATE_RENEWAL_TIMEOUT_FRACTION = 1 / 3
-/** After a slow response, the store counts as slow for this many timeouts. That includes the next renewal. */
-const SLOW_PERIOD_TIMEOUTS = 2
+/** The store must be able to serve all requests in flight within this fraction of an attempt's timeout. */
+const BACKLOG_TIMEOUT_FRACTION = { renewal: 3 / 4, write: 1 / 2, other: 1 / 2, candidate: 1 / 3 }
 
 interface Entry {
   readonly kind: RequestKind
@@ -45,6 +47,7 @@ interface Waiter {
 
 export class RequestSlots {
   readonly #limits: RequestLimits
+  readonly #attemptFraction: number
   readonly #onOverload: () => void
   /** At most a renewal and a write for each `lead()` call, and a few others. */
   readonly #waiting: Record<RequestKind, Map<Entry, Waiter>> = {
@@ -56,11 +59,17 @@ export class RequestSlots {
   }
   readonly #inFlight: Record<RequestKind, number> = { renewal: 0, take: 0, candidate: 0, write: 0, other: 0 }
   readonly #slotHolders = new Set<Entry>()
-  #slowUntil = Number.NEGATIVE_INFINITY
+  readonly #slowResponses = new SlowResponses()
+  /** Renewals come in bursts, so a pause between two bursts does not show that there is room. */
+  #candidatesResumeAt = Number.NEGATIVE_INFINITY
   #cancelTimer: (() => void) | undefined
 
-  /** `onOverload` is called when the store responds, but a request has waited here for its whole timeout. */
-  constructor(limits: RequestLimits, onOverload: () => void) {
+  /**
+   * `attemptFraction` is the part of its timeout that a request may take at the first server.
+   * `onOverload` is called when the store responds, but a request has waited here for its whole timeout.
+   */
+  constructor(limits: RequestLimits, attemptFraction: number, onOverload: () => void) {
+    this.#attemptFraction = attemptFraction
     this.#limits = limits
     this.#onOverload = onOverload
   }
@@ -97,7 +106,13 @@ export class RequestSlots {
     const started = new Promise<void>((resolve, reject) => {
       this.#waiting[entry.kind].set(entry, { resolve, reject })
     })
-    const cancel = signal && onAbort(signal, () => this.#dequeue(entry)?.reject(signal.reason))
+    const cancel =
+      signal &&
+      onAbort(signal, () => {
+        this.#dequeue(entry)?.reject(signal.reason)
+        // The timer may have been for this request, and would keep the process alive.
+        this.#startWaiting()
+      })
     this.#startWaiting()
     await started.finally(cancel)
   }
@@ -111,22 +126,26 @@ export class RequestSlots {
 
   #startWaiting(): void {
     const now = TIMERS.now()
-    const isSlow = now < this.#slowUntil
+    const isSlow = this.#slowResponses.peakPerMs(now) > 0
     if (isSlow)
       for (const entry of this.#slotHolders) if (entry.slowAt <= now) this.#slotHolders.delete(entry)
     for (let entry = this.#next(); entry !== undefined; entry = this.#next()) {
+      if (isSlow && entry.kind === 'renewal' && hasWaited(entry, LATE_RENEWAL_TIMEOUT_FRACTION))
+        this.#candidatesResumeAt = now + entry.timeoutMs
       this.#slotHolders.add(entry)
       this.#inFlight[entry.kind] += 1
       this.#dequeue(entry)?.resolve()
     }
     this.#cancelTimer?.()
-    if (!isSlow) return
-    const freeAt = Math.min(...Array.from(this.#slotHolders, ({ slowAt }) => slowAt))
+    const times = isSlow ? Array.from(this.#slotHolders, ({ slowAt }) => slowAt) : []
+    if (this.#waiting.candidate.size > 0 && now < this.#candidatesResumeAt)
+      times.push(this.#candidatesResumeAt)
+    const freeAt = Math.min(...times)
     if (Number.isFinite(freeAt)) this.#cancelTimer = TIMERS.start(freeAt - now, () => this.#startWaiting())
   }
 
   #next(): Entry | undefined {
-    return this.#firstOfEachKind().find(({ kind }) => this.#mayStart(kind))
+    return this.#firstOfEachKind().find((entry) => this.#mayStart(entry.kind) && this.#canStoreServe(entry))
   }
 
   /** In the order of precedence. Candidates, writes and other requests share the remaining slots equally. */
@@ -148,6 +167,16 @@ export class RequestSlots {
     return take + candidate + write + other < maxOtherRequests && this.#hasSlotFor(kind)
   }
 
+  #canStoreServe({ kind, timeoutMs }: Entry): boolean {
+    if (kind === 'take' || this.#inFlight[kind] < RESERVED_SLOTS) return true
+    const fraction = BACKLOG_TIMEOUT_FRACTION[kind] * this.#attemptFraction
+    const servable = this.#slowResponses.peakPerMs(TIMERS.now()) * timeoutMs * fraction
+    const { renewal, take, candidate, write, other } = this.#inFlight
+    // The other kinds make room for renewals, and not the other way round.
+    const inFlight = kind === 'renewal' ? renewal : renewal + take + candidate + write + other
+    return inFlight < Math.max(this.#limits.slots, servable)
+  }
+
   #hasSlotFor(kind: RequestKind): boolean {
     if (this.#slotHolders.size < this.#limits.slots) return true
     return [...this.#slotHolders].filter((entry) => entry.kind === kind).length < RESERVED_SLOTS
@@ -155,13 +184,14 @@ export class RequestSlots {
 
   /** Further terms would endanger the present ones. */
   #areRenewalsLate(): boolean {
+    if (TIMERS.now() < this.#candidatesResumeAt) return true
     const [first] = this.#waiting.renewal.keys()
     return first !== undefined && hasWaited(first, LATE_RENEWAL_TIMEOUT_FRACTION)
   }
 
   #onResponse({ slowAt, timeoutMs }: Entry): void {
     const now = TIMERS.now()
-    if (now >= slowAt) this.#slowUntil = now + SLOW_PERIOD_TIMEOUTS * timeoutMs
+    if (now >= slowAt) this.#slowResponses.add(now, timeoutMs)
     if (this.#firstOfEachKind().some((entry) => hasWaited(entry))) this.#onOverload()
   }
 

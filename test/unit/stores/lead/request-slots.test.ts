@@ -19,7 +19,7 @@ interface Course extends Partial<Queueing> {
 function setUp(t: TestContext, limits: Partial<RequestLimits> = {}) {
   const time = new VirtualTime(t)
   const overloads: number[] = []
-  const slots = new RequestSlots({ ...LIMITS, ...limits }, () => overloads.push(time.elapsed))
+  const slots = new RequestSlots({ ...LIMITS, ...limits }, 1, () => overloads.push(time.elapsed))
   /** Sends requests that take `responseMs`. `waits` gets the time that each has spent in the queue. */
   const send = (count: number, kind: RequestKind, responseMs: number, course: Course = {}) => {
     const { timeout = TIMEOUT_MS, connectMs, error, ...rest } = course
@@ -44,7 +44,7 @@ function setUp(t: TestContext, limits: Partial<RequestLimits> = {}) {
     return { waits, outcomes }
   }
   const respondSlowly = () => {
-    send(1, 'other', 100)
+    send(4, 'other', 100)
     return time.advance(100)
   }
   return { time, send, overloads, respondSlowly }
@@ -73,7 +73,7 @@ for (const error of [new StoreUnavailable('store', []), new Error('refused')])
 
 test('a store that was fast and is now silent gets no more requests than there are slots', async (t) => {
   const { time, send } = setUp(t)
-  send(1, 'other', 99)
+  send(4, 'other', 99)
   await time.advance(99)
   const { waits } = send(5, 'renewal', 2_000)
   await time.advance(1_000)
@@ -166,6 +166,20 @@ test('candidates wait while renewals are late, and writes do not', async (t) => 
   assert.deepEqual(early.waits, [0])
   assert.deepEqual(late.waits, [1_000])
   assert.deepEqual(write.waits, [0])
+})
+
+test('on a slow store, candidates wait for a timeout after a late renewal, or until their signal', async (t) => {
+  const { time, send, respondSlowly } = setUp(t, { maxRenewals: 1 })
+  await respondSlowly()
+  send(2, 'renewal', 1_000)
+  await time.advance(2_000)
+  const stop = new AbortController()
+  send(1, 'candidate', 1, { signal: stop.signal })
+  stop.abort()
+  assert.equal(time.timerCount, 0)
+  const { waits } = send(1, 'candidate', 1)
+  await time.advance(TIMEOUT_MS)
+  assert.deepEqual(waits, [2_000])
 })
 
 test('a signal ends the wait in the queue, but not a request that was sent', async (t) => {
