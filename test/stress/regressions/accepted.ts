@@ -1,39 +1,43 @@
-/** The figures in which this build may be worse than one of the releases. */
+/**
+ * The figures in which this build may be worse than one of the releases. Each `measured` gives an
+ * example as this build / 0.6.0 / 0.7.0. Lost messages and lost terms are never accepted.
+ */
 import type { AcceptedDifference } from './rule.ts'
 
 export const ACCEPTED_DIFFERENCES: readonly AcceptedDifference[] = [
   {
+    rows: /^messages\/cycle\//,
+    figures: ['seconds to finish', 'seconds to drain', 'peak queue in MiB', 'MiB queued for a slow consumer'],
+    than: '0.7.0',
+    measured: 'cycle/calm: 5.1 / 61 / 1.0 s, with 7.0 / 7.1 / 1.2 MiB',
+    reason: 'A cycle gets its room only once it is confirmed, so that pipelines lose nothing.',
+  },
+  {
+    rows: /^messages\/cycle\//,
+    figures: ['peak queue in MiB'],
+    than: '0.6.0',
+    measured: 'cycle/pause-drain: 4.9 / 1.1 / 7.9 MiB, and a drain of 3.7 / 17 / 3.1 s',
+    reason: 'A cycle needs room to finish. In 0.6.0, it stands still instead.',
+  },
+  {
     rows: /^messages\//,
-    figures: [
-      'lost messages',
-      'peak queue in MiB',
-      'handled messages',
-      'unfinished drains',
-      'seconds to drain',
-    ],
+    figures: ['MiB queued for a slow consumer'],
     than: '0.6.0',
-    measured: 'long jobs lose 607 of 1,200 messages, against none',
-    reason: 'Open fault: a slow handler is taken for a deadlock.',
+    measured: 'streamed-response/restart with handlers of 31 s: 16 / 1.1 / 32 MiB',
+    reason: 'A queue that stands still may be part of a cycle that the links cannot see.',
   },
   {
-    rows: /^membership\/((busy|hiccups|starved|thrashing|one-starved)\/|.*freeze-all)/,
+    rows: /^membership\/((starved|thrashing)\/|satellite\/freeze-all)/,
+    figures: ['datagrams in kB', 'connections'],
+    than: '0.7.0',
+    measured: 'starved/nothing: 240 / 580 / 79 kB, and 101 / 179 / 32 connections',
+    reason: 'A small cluster whose members run late detects failures as fast as in 0.6.0.',
+  },
+  {
+    rows: /^membership\/(busy|starved|thrashing)\/short-split/,
     figures: ['seconds until right'],
-    than: '0.6.0',
-    measured: 'a lost host is reported after 17 s, against 7.5 s',
-    reason: 'Open fault: a late member of a small cluster waits as long as one of a large cluster.',
-  },
-  {
-    rows: /^stores\/(etcd|consul)\//,
-    figures: [
-      'terms lost',
-      'names led',
-      'seconds to lead',
-      'unfinished drains',
-      'seconds to drain a standby',
-      'kB read by a standby',
-    ],
-    than: '0.6.0',
-    measured: 'slow writes end all of 200 terms, against none',
-    reason: 'Open faults: renewals wait behind writes, and a standby reads all names and ignores its signal.',
+    than: '0.7.0',
+    measured: 'busy/short-split: 3.1 / 3.3 / 1.3 s',
+    reason: 'The same: 0.7.0 often does not detect a short partition, and so has nothing to correct.',
   },
 ]

@@ -45,3 +45,15 @@ test('a figure without a measurement is not met', () => {
   assert.equal(judge(EXACT, [[undefined], [1], [1]]), 'undecided')
   assert.equal(judge(EXACT, [[1], [undefined], [undefined]]), 'undecided')
 })
+
+test('two accepted differences do not excuse a history that is worse than both releases', () => {
+  const both: AcceptedDifference[] = [TRADE, { ...TRADE, than: '0.7.0' }]
+  assert.equal(judge(EXACT, [[9], [1], [1]], both), 'worse')
+  assert.equal(judge(EXACT, [[9], [9], [1]], both), 'accepted')
+})
+
+test('no margin excuses a loss where a release has none', () => {
+  const losses = { factor: 1, margin: 1, keepsZero: true } as const
+  assert.equal(judge(losses, [[1], [0], [5]]), 'worse')
+  assert.equal(judge(losses, [[3], [2], [5]]), 'met')
+})

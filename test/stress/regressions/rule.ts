@@ -6,6 +6,8 @@ export interface Tolerance {
   readonly factor: number
   readonly margin: number
   readonly isHigherBetter?: true
+  /** The margin does not apply where a release has the value 0. */
+  readonly keepsZero?: true
   /**
    * For a figure that depends on chance: means are compared, and at least this share of the histories
    * must be worse. Without it, a single history decides.
@@ -43,6 +45,7 @@ export function verdictOf(measurement: Measurement, accepted: readonly AcceptedD
   if (compared.length === 0) return 'undecided'
   const better = compared.filter(({ pairs }) => isWorse(pairs, tolerance))
   if (better.length === 0) return 'met'
+  if (isWorse(pairsOf(build, worstOf(measurement)), tolerance)) return 'worse'
   const isAccepted = (release: Release): boolean =>
     accepted.some(({ rows, figures, than }) => than === release && rows.test(row) && figures.includes(figure))
   return better.every(({ release }) => isAccepted(release)) ? 'accepted' : 'worse'
@@ -51,6 +54,15 @@ export function verdictOf(measurement: Measurement, accepted: readonly AcceptedD
 export function meanOf(series: Series): number {
   const values = series.filter((value) => value !== undefined)
   return values.reduce((sum, value) => sum + value, 0) / values.length
+}
+
+/** The worst value of any release, in each history. No accepted difference goes beyond it. */
+function worstOf({ tolerance, build, releases }: Measurement): Series {
+  return build.map((_, i) => {
+    const values = [...releases.values()].map((series) => series[i])
+    if (!values.every((value) => value !== undefined)) return undefined
+    return tolerance.isHigherBetter ? Math.min(...values) : Math.max(...values)
+  })
 }
 
 type Pair = readonly [build: number, release: number]
@@ -62,10 +74,11 @@ function pairsOf(build: Series, release: Series): Pair[] {
   })
 }
 
-function isWorse(pairs: readonly Pair[], { factor, margin, isHigherBetter, minShare }: Tolerance): boolean {
+function isWorse(pairs: readonly Pair[], tolerance: Tolerance): boolean {
+  const { factor, margin, isHigherBetter, keepsZero, minShare } = tolerance
   // In each of these, a higher first value speaks against the build.
   const ordered = isHigherBetter ? pairs.map(([build, release]): Pair => [release, build]) : pairs
-  const exceeds = ([high, low]: Pair): boolean => high > factor * low + margin
+  const exceeds = ([high, low]: Pair): boolean => high > factor * low + (keepsZero && low === 0 ? 0 : margin)
   if (minShare === undefined) return ordered.some(exceeds)
   const worse = ordered.filter(([high, low]) => high > low)
   const means: Pair = [meanOf(ordered.map(([high]) => high)), meanOf(ordered.map(([, low]) => low))]

@@ -199,7 +199,7 @@ export const PROGRAMS: Readonly<Record<string, MessageProgram>> = {
         const reportMs = (count * handlerMs) / concurrency / 2
         work.subscribe(cluster, 'report', 1, async () => {
           await work.repeat(20, () => sleep(reportMs / 20), 0)
-          await work.publish(cluster, 'archive')
+          await work.publish(cluster, 'archive', SMALL)
         })
         work.produce(count, () => work.publish(cluster, 'rows'))
       },

@@ -1,5 +1,6 @@
 /** The subject `messages`: a program runs to its end, through a disturbance. */
-import type { Simulation, simulate } from 'folkmoot/simulator'
+import type { Cluster } from 'folkmoot'
+import type { SimulatedProcess, Simulation, simulate } from 'folkmoot/simulator'
 import { SILENT_LOGGER } from '../builds.ts'
 import type { HistoryKey } from '../compare.ts'
 import { Draws } from '../draws.ts'
@@ -9,6 +10,8 @@ import type { Played } from './player.ts'
 const SAMPLE_INTERVAL_MS = 250
 /** What is pending after this time without progress, beyond the handlers' own time, counts as lost. */
 const MAX_STANDSTILL_MS = 120_000
+/** The queue of such a consumer is a figure of its own, so that its accepted difference hides no other. */
+const SLOW_CONSUMER = { handlerMs: 1_000, pauseMs: 25_000 }
 
 interface History {
   readonly sim: Simulation
@@ -67,12 +70,14 @@ export async function playMessages(
   const sizes = index === 0 ? typical : drawSizes(draws)
   const pauseMs = index === 0 ? 3_000 : draws.magnitude([500, 60_000])
   const work = new Work(sizes)
+  const running = new Map<SimulatedProcess, Cluster>()
   const sim: Simulation = await simulator({
     seed: draws.below(2 ** 31),
     nodes: 0,
     isLight: true,
     options: { logger: SILENT_LOGGER },
     program(cluster, node) {
+      running.set(node, cluster)
       // The message of a handler that fails stays pending.
       cluster.on('handler-failed', () => undefined)
       members[sim.nodes.indexOf(node)](cluster, work)
@@ -82,25 +87,29 @@ export async function playMessages(
     await sim.start(members.length)
     let peakBytes = 0
     setInterval(() => {
-      const links = sim.nodes.flatMap((node) => (node.isUp ? node.cluster.links() : []))
+      const links = [...running].flatMap(([node, cluster]) => (node.isUp ? cluster.links() : []))
       peakBytes = Math.max(peakBytes, ...links.map(({ queuedBytes }) => queuedBytes))
     }, SAMPLE_INTERVAL_MS)
-    await sim.advance(SETTLE_MS)
+    await sim.until(() => work.sent > 0)
     const startedAt = Date.now()
     const workMs = (sizes.count * sizes.handlerMs) / sizes.concurrency
     const history: History = { sim, work, workMs, pauseMs, firstSafeId: 0 }
     for (const step of DISTURBANCES[disturbance]) await step(history)
     await finish(history)
     const lostInKill = [...work.pending.keys()].filter((id) => id < history.firstSafeId).length
+    // A drain is short if the queue that it would have waited for was dropped before it.
+    const drained = history.drain?.isDone && work.pending.size > 0 ? undefined : history.drain
+    const pausedMs = work.pausedUntil > 0 ? pauseMs : 0
+    const isSlowConsumer = sizes.handlerMs >= SLOW_CONSUMER.handlerMs || pausedMs >= SLOW_CONSUMER.pauseMs
     const figures = {
       'lost messages': work.pending.size - lostInKill,
       'lost in the kill': lostInKill,
       'handled messages': work.handled,
       // A build that loses messages has less to do, so its time is no measure.
       'seconds to finish': work.pending.size === 0 ? (work.lastHandledAt - startedAt) / 1_000 : undefined,
-      'unfinished drains': history.drain?.isDone === false ? 1 : 0,
-      'seconds to drain': (history.drain?.durationMs ?? 0) / 1_000,
-      'peak queue in MiB': peakBytes / 2 ** 20,
+      'unfinished drains': drained && Number(!drained.isDone),
+      'seconds to drain': drained && drained.durationMs / 1_000,
+      [isSlowConsumer ? 'MiB queued for a slow consumer' : 'peak queue in MiB']: peakBytes / 2 ** 20,
     }
     const drawn = Object.entries({ ...sizes, pauseMs }).map((entry) => entry.join(' '))
     return { work: drawn.join(', '), figures }

@@ -13,9 +13,10 @@ import type { Controls, Played } from './player.ts'
 
 function messageTolerances(name: string): Row['tolerances'] {
   const always = {
-    // Without a margin, nothing may be lost where a release loses nothing.
-    'lost messages': { factor: 1.25, margin: 0 },
+    // When a deadline cuts off a drain, chance decides whether one more message has fitted into the window.
+    'lost messages': { factor: 1.25, margin: 1, keepsZero: true } as const,
     'peak queue in MiB': { factor: 1.5, margin: 2 },
+    'MiB queued for a slow consumer': { factor: 1.5, margin: 2 },
   }
   if (name.endsWith('drain'))
     return {

@@ -1,0 +1,10 @@
+import { PROGRAMS } from '../../stress/regressions/simulated/message-programs.ts'
+import { testSample } from './sample.ts'
+
+const histories = Object.keys(PROGRAMS).flatMap((program) => [
+  [`messages/${program}/pause`, 2],
+  [`messages/${program}/restart`, 1],
+  [`messages/${program}/pause-drain`, 1],
+])
+
+testSample(Object.fromEntries(histories), { row: 'messages/long-jobs/pause', figure: 'lost messages' })
