@@ -1,11 +1,10 @@
 /** Polls many locks with read-only transactions, whose responses name only the locks that have changed. */
 import { untilAborted } from '../../cluster/actor-client.ts'
 import { StoreRefused } from '../../errors/stores.ts'
-import { CLOCK } from '../lead/clock.ts'
 import { type AskStore, listAt, valueAt } from '../lead/requests.ts'
 import { QUERY_TIMEOUT_MS } from './key-reads.ts'
+import { PollTrigger } from './poll-trigger.ts'
 
-const POLL_INTERVAL_MS = 500
 /** Consul allows 64 operations in a transaction, and one is the check that always fails. */
 const MAX_LOCKS_PER_TRANSACTION = 63
 const NO_SESSION = '00000000-0000-0000-0000-000000000000'
@@ -22,6 +21,8 @@ export class LockPoll {
   /** At most one for each `lead()` call. */
   readonly #waiting = new Set<Waiter>()
   #stop = new AbortController()
+  /** Aborts when the wait for a change has to end early. */
+  #interrupt = new AbortController()
 
   constructor(ask: AskStore) {
     this.#ask = ask
@@ -34,20 +35,30 @@ export class LockPoll {
     const released = new Promise<void>((resolve, reject) => Object.assign(waiter, { resolve, reject }))
     if (this.#waiting.size === 0) {
       this.#stop = new AbortController()
+      this.#interrupt = new AbortController()
       this.#poll(this.#stop.signal).catch(() => undefined)
+    } else {
+      // The last poll did not include this key, which may be free by now.
+      this.#interrupt.abort()
     }
     this.#waiting.add(waiter)
     try {
       await untilAborted(released, signal, () => undefined)
     } finally {
       this.#waiting.delete(waiter)
-      if (this.#waiting.size === 0) this.#stop.abort()
+      if (this.#waiting.size === 0) {
+        this.#stop.abort()
+        this.#interrupt.abort()
+      }
     }
   }
 
   async #poll(signal: AbortSignal): Promise<void> {
-    for (;;) {
-      await CLOCK.sleep(POLL_INTERVAL_MS, signal)
+    const trigger = new PollTrigger(this.#ask, signal)
+    while (!signal.aborted) {
+      await trigger.whenDue(this.#interrupt.signal)
+      signal.throwIfAborted()
+      this.#interrupt = new AbortController()
       const waiters = [...this.#waiting]
       const checks: Promise<void>[] = []
       while (waiters.length > 0)

@@ -4,7 +4,7 @@
  *
  * - A few keys get a query each.
  * - More keys share a listing of their common prefix, which the first few join when their queries end.
- * - If that listing is refused, or consists mostly of other keys, the keys are polled.
+ * - If that listing is refused, or consists mostly of other keys, the keys are polled after each change.
  */
 import type { AskStore } from '../lead/requests.ts'
 import { type LockState, lockStateIn, queryOf, readKey } from './key-reads.ts'

@@ -85,11 +85,16 @@ export class ConsulModel implements StoreModel {
   #read({ pathname, searchParams }: URL): StoreAnswer | undefined {
     const key = decodeURIComponent(pathname.replace('/v1/kv/', ''))
     const found = [...this.#entries].filter(([name]) =>
-      searchParams.has('recurse') ? name.startsWith(key) : name === key,
+      searchParams.has('recurse') || searchParams.has('keys') ? name.startsWith(key) : name === key,
     )
     if (found.length === 0) return { status: 404, body: '', index: this.#index }
     const index = Math.max(...found.map(([, entry]) => entry.index))
     if (index === Number(searchParams.get('index'))) return undefined
+    const separator = searchParams.get('separator')
+    if (separator !== null) {
+      const folders = found.map(([name]) => name.slice(0, name.indexOf(separator, key.length) + 1) || name)
+      return { status: 200, body: [...new Set(folders)], index }
+    }
     const body = found.map(([Key, { value, flags, session, index }]) => ({
       Key,
       Value: value,

@@ -77,11 +77,13 @@ test('gives up the connections of the first four keys while it waits for more', 
 })
 
 for (const cause of ['too large', 'refused'])
-  test(`polls further keys if their listing is ${cause}`, async (t) => {
+  test(`polls further keys if their listing is ${cause}, and the query for changes too`, async (t) => {
     const { store, time, change, wait } = await setUp(t, 70, cause === 'refused' ? 0 : 2_000)
-    if (cause === 'refused')
-      store.intercept = ({ path }) =>
-        path.includes('recurse') ? answerOf(403, 'Permission denied') : undefined
+    store.intercept = ({ path }) => {
+      if (cause === 'refused')
+        return /recurse|keys/.test(path) ? answerOf(403, 'Permission denied') : undefined
+      return path.includes('keys') ? answerOf(200, Array(1_000).fill('folkmoot/leader'), 1) : undefined
+    }
     const { freed, stop } = await wait()
     store.responseChars = 0
     await time.advance(2_000)
@@ -122,25 +124,64 @@ test('tries a listing again after ten minutes', async (t) => {
 })
 
 test('a poll that is refused lets each candidate try its own lock', async (t) => {
-  const { store, time, wait } = await setUp(t, 6, 1_000)
+  const { store, time, change, wait } = await setUp(t, 6, 1_000)
   const { freed } = await wait()
   store.intercept = ({ path }) => (path === '/v1/txn' ? answerOf(403, 'Permission denied') : undefined)
+  change('set', ['other'])
   await time.advance(500)
   assert.deepEqual(freed(), ['4', '5'])
 })
 
 test('a poll that a proxy responds to is an outage', async (t) => {
-  const { store, time, wait } = await setUp(t, 6, 1_000)
+  const { store, time, change, wait } = await setUp(t, 6, 1_000)
   const { outcomes } = await wait()
   store.intercept = ({ path }) => (path === '/v1/txn' ? answerOf(200, {}) : undefined)
+  change('set', ['other'])
   await time.advance(500)
   assert.ok(outcomes[5].result instanceof StoreUnavailable)
 })
 
 test('sends no further poll while one is under way', async (t) => {
-  const { store, time, wait } = await setUp(t, 6, 1_000)
+  const { store, time, change, wait } = await setUp(t, 6, 1_000)
   await wait()
-  store.responseDelayOf = () => 2_000
-  await time.advance(2_900)
+  store.requests.length = 0
+  store.responseDelayOf = ({ path }) => (path === '/v1/txn' ? 3_000 : 0)
+  for (let n = 0; n < 29; n++) {
+    change('set', [`other-${n}`])
+    await time.advance(100)
+  }
   assert.equal(store.requestsTo(/txn/).length, 1)
+})
+
+test('notices each release at once without a listing', async (t) => {
+  const { time, change, wait } = await setUp(t, 10, 1_000)
+  const { freed } = await wait()
+  await time.advance(6_000)
+  for (let n = 0; n < 10; n++) {
+    change('unlock', [n])
+    await time.advance(100)
+    assert.equal(freed().length, n + 1)
+  }
+  assert.equal(time.timerCount, 1, 'only the store has a timer')
+})
+
+test('notices a release that came before its call joined the poll', async (t) => {
+  const { store, time, change, wait } = await setUp(t, 6, 1_000)
+  store.responseDelayOf = ({ path }) => (path.endsWith('lead/5') ? 700 : 0)
+  const { freed } = await wait()
+  change('unlock', [5])
+  await time.advance(710)
+  assert.deepEqual(freed(), ['5'])
+})
+
+test('limits its reads while other names change all the time', async (t) => {
+  const { store, time, change, wait } = await setUp(t, 6, 1_000)
+  await wait()
+  store.responseChars = 0
+  for (let n = 0; n < 100; n++) {
+    change('set', [`other-${n}`])
+    await time.advance(100)
+  }
+  assert.ok(store.requestsTo(/txn/).length <= 50)
+  assert.ok(store.responseChars < 5_000, `${store.responseChars} characters`)
 })
