@@ -169,9 +169,13 @@ export class ConsulLock implements Lock {
   }
 
   async close(session: string): Promise<void> {
+    const queueing: Queueing = { kind: 'release' }
     // Without the unlock, the next leader would have to wait for the lock delay.
-    await this.#transact([{ Verb: 'unlock', Key: this.#key, Value: this.#holder, Session: session }])
-    await this.#put(`/v1/session/destroy/${session}`, undefined, ({ body }) => body === true)
+    await this.#transact(
+      [{ Verb: 'unlock', Key: this.#key, Value: this.#holder, Session: session }],
+      queueing,
+    )
+    await this.#put(`/v1/session/destroy/${session}`, undefined, ({ body }) => body === true, queueing)
   }
 
   async whenFree(signal: AbortSignal): Promise<void> {

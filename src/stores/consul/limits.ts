@@ -6,8 +6,9 @@ export const CONSUL_LIMITS: RequestLimits = {
   slowTimeoutFraction: 1 / 32,
   maxRenewals: 64,
   maxOtherRequests: 48,
-  // Jobs can write all the time. With more, a few processes would leave no connection for their renewals.
-  maxWrites: 16,
+  // With more for writes or releases, a few processes would use up the connections.
+  maxOfKind: { write: 16, release: 16 },
+  minBacklogTimeoutFraction: 1,
 }
 
 export const MAX_IDLE_CONNECTIONS = 4

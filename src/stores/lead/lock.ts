@@ -19,7 +19,7 @@ export interface Holding {
 }
 
 /** `renewal` keeps a term alive, `candidate` prepares a session, and `take` uses that session. */
-export type RequestKind = 'renewal' | 'take' | 'candidate' | 'write' | 'other'
+export type RequestKind = 'renewal' | 'take' | 'candidate' | 'write' | 'release' | 'other'
 
 /** How a request waits in this process's own queue. */
 export interface Queueing {

@@ -21,8 +21,13 @@ export interface RequestLimits {
   /** The requests in flight, with or without a slot. */
   readonly maxRenewals: number
   readonly maxOtherRequests: number
-  /** How many of the other requests may be of the kind `write`. Default: all. */
-  readonly maxWrites?: number
+  /** Lower limits for some kinds of the other requests. */
+  readonly maxOfKind?: Readonly<Partial<Record<RequestKind, number>>>
+  /**
+   * A store begins to count as slow only if the slots would need this fraction of a timeout for all
+   * pending requests. Default 0.
+   */
+  readonly minBacklogTimeoutFraction?: number
 }
 
 /** Each kind gets this many slots even if the other kinds have taken all. */
@@ -30,7 +35,13 @@ const RESERVED_SLOTS = 2
 /** No candidate starts while a renewal has waited for this fraction of its timeout. */
 const LATE_RENEWAL_TIMEOUT_FRACTION = 1 / 3
 /** The store must be able to serve all requests in flight within this fraction of an attempt's timeout. */
-const BACKLOG_TIMEOUT_FRACTION = { renewal: 3 / 4, write: 1 / 2, other: 1 / 2, candidate: 1 / 3 }
+const BACKLOG_TIMEOUT_FRACTION = {
+  renewal: 3 / 4,
+  write: 1 / 2,
+  release: 1 / 2,
+  other: 1 / 2,
+  candidate: 1 / 3,
+}
 
 interface Entry {
   readonly kind: RequestKind
@@ -55,9 +66,17 @@ export class RequestSlots {
     take: new Map(),
     candidate: new Map(),
     write: new Map(),
+    release: new Map(),
     other: new Map(),
   }
-  readonly #inFlight: Record<RequestKind, number> = { renewal: 0, take: 0, candidate: 0, write: 0, other: 0 }
+  readonly #inFlight: Record<RequestKind, number> = {
+    renewal: 0,
+    take: 0,
+    candidate: 0,
+    write: 0,
+    release: 0,
+    other: 0,
+  }
   readonly #slotHolders = new Set<Entry>()
   readonly #slowResponses = new SlowResponses()
   /** Renewals come in bursts, so a pause between two bursts does not show that there is room. */
@@ -84,12 +103,13 @@ export class RequestSlots {
     const entry: Entry = { kind, timeoutMs, queuedAt: TIMERS.now(), slowAt: Number.POSITIVE_INFINITY }
     await this.#waitForSlot(entry, queueing?.signal ?? request.signal)
     try {
+      const sentAt = TIMERS.now()
       queueing?.onSent?.()
       const value = await send(() => {
         entry.slowAt = TIMERS.now() + timeoutMs * this.#limits.slowTimeoutFraction
         this.#startWaiting()
       })
-      this.#onResponse(entry)
+      this.#onResponse(entry, TIMERS.now() - sentAt)
       return value
     } catch (error) {
       if (error instanceof StoreUnavailable) this.#rejectOverdue(error)
@@ -148,32 +168,32 @@ export class RequestSlots {
     return this.#firstOfEachKind().find((entry) => this.#mayStart(entry.kind) && this.#canStoreServe(entry))
   }
 
-  /** In the order of precedence. Candidates, writes and other requests share the remaining slots equally. */
+  /** In the order of precedence. The kinds after the first two share the remaining slots equally. */
   #firstOfEachKind(): Entry[] {
-    const rest: RequestKind[] = ['other', 'write', 'candidate']
+    const rest: RequestKind[] = ['release', 'other', 'write', 'candidate']
     rest.sort((a, b) => this.#inFlight[a] - this.#inFlight[b])
     const kinds: RequestKind[] = ['renewal', 'take', ...rest]
     return kinds.flatMap((kind) => this.#waiting[kind].keys().next().value ?? [])
   }
 
   #mayStart(kind: RequestKind): boolean {
-    const { maxRenewals, maxOtherRequests, maxWrites = maxOtherRequests } = this.#limits
-    const { renewal, take, candidate, write, other } = this.#inFlight
+    const { maxRenewals, maxOtherRequests, maxOfKind } = this.#limits
+    const { renewal, take, candidate, write, release, other } = this.#inFlight
     if (kind === 'renewal') return renewal < maxRenewals && this.#hasSlotFor(kind)
     // The `ttl` is running, so it takes the place of the candidate's request that has just ended.
     if (kind === 'take') return take < maxOtherRequests
     if (kind === 'candidate' && this.#areRenewalsLate()) return false
-    if (kind === 'write' && write >= maxWrites) return false
-    return take + candidate + write + other < maxOtherRequests && this.#hasSlotFor(kind)
+    if (this.#inFlight[kind] >= (maxOfKind?.[kind] ?? maxOtherRequests)) return false
+    return take + candidate + write + release + other < maxOtherRequests && this.#hasSlotFor(kind)
   }
 
   #canStoreServe({ kind, timeoutMs }: Entry): boolean {
     if (kind === 'take' || this.#inFlight[kind] < RESERVED_SLOTS) return true
     const fraction = BACKLOG_TIMEOUT_FRACTION[kind] * this.#attemptFraction
     const servable = this.#slowResponses.peakPerMs(TIMERS.now()) * timeoutMs * fraction
-    const { renewal, take, candidate, write, other } = this.#inFlight
+    const { renewal, take, candidate, write, release, other } = this.#inFlight
     // The other kinds make room for renewals, and not the other way round.
-    const inFlight = kind === 'renewal' ? renewal : renewal + take + candidate + write + other
+    const inFlight = kind === 'renewal' ? renewal : renewal + take + candidate + write + release + other
     return inFlight < Math.max(this.#limits.slots, servable)
   }
 
@@ -189,10 +209,17 @@ export class RequestSlots {
     return first !== undefined && hasWaited(first, LATE_RENEWAL_TIMEOUT_FRACTION)
   }
 
-  #onResponse({ slowAt, timeoutMs }: Entry): void {
+  #onResponse({ slowAt, timeoutMs }: Entry, responseMs: number): void {
     const now = TIMERS.now()
-    if (now >= slowAt) this.#slowResponses.add(now, timeoutMs)
+    if (now >= slowAt && (this.#slowResponses.peakPerMs(now) > 0 || this.#hasBacklog(responseMs, timeoutMs)))
+      this.#slowResponses.add(now, timeoutMs)
     if (this.#firstOfEachKind().some((entry) => hasWaited(entry))) this.#onOverload()
+  }
+
+  #hasBacklog(responseMs: number, timeoutMs: number): boolean {
+    const { slots, minBacklogTimeoutFraction = 0 } = this.#limits
+    const pending = Object.values(this.#waiting).reduce((sum, { size }) => sum + size, this.#slotHolders.size)
+    return (pending / slots) * responseMs >= timeoutMs * minBacklogTimeoutFraction
   }
 
   #rejectOverdue(error: StoreUnavailable): void {

@@ -11,12 +11,12 @@ import { outcomeOf } from '../virtual-time.ts'
 const DEFAULT_TTL_MS = { etcd: 10_000, consul: 15_000 }
 
 /** A new process that leads so many names. */
-function campaign(store: ModelStore, count: number, ttl: number) {
+function campaign(store: ModelStore, count: number, ttl: number, prefix = 'job') {
   const lockOf = store.connect()
   const terms: Term[] = []
   const stop = new AbortController()
   const outcomes = Array.from({ length: count }, (_, n) => {
-    const lock = lockOf({ name: `job-${n}`, ttl })
+    const lock = lockOf({ name: `${prefix}-${n}`, ttl })
     const led = lead(
       { lock, clock: store.time, signal: AbortSignal.any([stop.signal]), random: () => 0.5 },
       async (term) => {
@@ -129,4 +129,27 @@ test('slow writes leave the connections of Consul to the other processes of a ho
   await store.time.advance(2_900)
   assert.equal(store.requestsTo(/txn/).length, 2 * 16)
   await store.time.settled(Promise.all(writes))
+})
+
+test('six processes take and release 50 names each with few connections to a slow Consul', async (t) => {
+  const store = new ModelStore(t, 'consul')
+  store.responseDelayOf = () => 500
+  const processes = [...'abcdef'].map((prefix) => campaign(store, 50, 15_000, prefix))
+  await store.time.until(() => processes.every(({ terms }) => terms.length === 50))
+  await store.time.advance(5_000)
+  for (const { stop } of processes) stop.abort()
+  const outcomes = processes.flatMap(({ outcomes }) => outcomes)
+  await store.time.until(() => outcomes.every(({ state }) => state === 'resolved'))
+  assert.ok(store.http.mostConnections <= 6 * 20, `${store.http.mostConnections} connections`)
+})
+
+test('releases get 16 connections, however slow Consul is', async (t) => {
+  const store = new ModelStore(t, 'consul')
+  const { terms, stop } = campaign(store, 80, 15_000)
+  await store.time.until(() => terms.length === 80)
+  store.responseDelayOf = () => 1_500
+  store.requests.length = 0
+  stop.abort()
+  await store.time.advance(2_900)
+  assert.equal(store.requests.length, 2 * 16)
 })
