@@ -199,12 +199,13 @@ export const PROGRAMS: Readonly<Record<string, MessageProgram>> = {
         const reportMs = (count * handlerMs) / concurrency / 2
         work.subscribe(cluster, 'report', 1, async () => {
           await work.repeat(20, () => sleep(reportMs / 20), 0)
-          await work.publish(cluster, 'archive', SMALL)
+          await work.publish(cluster, 'archive')
         })
         work.produce(count, () => work.publish(cluster, 'rows'))
       },
       (cluster, work) => {
-        work.subscribe(cluster, 'archive', 1, () => sleep(40_000))
+        // Only the last report waits. For a further one, chance would decide whether it leaves its sender.
+        work.subscribe(cluster, 'archive', JOBS - 1, () => sleep(40_000))
         work.consume(cluster, 'rows')
       },
     ],
