@@ -14,6 +14,7 @@ export const STAGES = {
     'unit/links/links.bad-peers.test',
     'unit/links/links.lifecycle.test',
     'unit/links/links.losses.test',
+    'unit/stores/lead/lead.stores.test',
   ],
   /** `npm test`: needs Node.js alone. */
   quick: [
