@@ -117,7 +117,7 @@ export class DetectorCommands {
     const { awareness, indirectPings, pathStats, pathMtu, coordinates, mainThread } = this.#parts
     return counters.report({
       'memberlist.health.score': awareness.score,
-      'extra-wait-ms': Math.round(lateness.detectionSlackMs),
+      'extra-wait': Math.round(lateness.detectionSlackMs),
       'ring.peers': probeList.peers,
       'ring.size': probeList.size,
       'relay.pending': indirectPings.size,

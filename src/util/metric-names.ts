@@ -208,7 +208,7 @@ export const METRIC_HELP = {
   'folkmoot.farewell.acked': 'Direct leave notifications acked.',
   'folkmoot.tags-notice.sent': 'Direct drain notifications sent.',
   'folkmoot.tags-notice.acked': 'Direct drain notifications acked.',
-  'folkmoot.extra-wait-ms':
+  'folkmoot.extra-wait':
     'Additional time that probes and checks allow for a round trip because this member runs late, in milliseconds.',
   'folkmoot.lists.differed': 'Push/pulls started because the member list of a peer kept differing.',
   'folkmoot.paths.known': 'Members that have been probed.',

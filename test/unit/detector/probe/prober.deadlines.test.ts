@@ -153,7 +153,7 @@ for (const [members, slackMs] of [
     const lone = new LoneDetector()
     lone.peers(members - 1)
     wakeLate(lone, lone.detector.wakeAt - lone.now + 2_500)
-    assert.equal(lone.stats()['extra-wait-ms'], slackMs)
+    assert.equal(lone.stats()['extra-wait'], slackMs)
   })
 
 test('ends a probe at most 15 intervals and three turns later, however late its turns are', () => {
@@ -172,5 +172,5 @@ for (const [peers, roundTripMs, isLate] of [
     const [{ seqNo, to }] = lone.nextProbe()
     lone.advance(roundTripMs)
     lone.receive(writeAck(seqNo, null), to.split(':')[0])
-    assert.equal(lone.stats()['extra-wait-ms'] > 0, isLate)
+    assert.equal(lone.stats()['extra-wait'] > 0, isLate)
   })
