@@ -214,7 +214,7 @@ const ROWS: Record<string, Record<string, Row>> = {
     async 'handleSignals()'(lend, t) {
       const handlers = handleSignals(
         await member(t),
-        lend({ signals: ['SIGHUP'], drain: { deadline: 60_000 } }),
+        lend({ signals: ['SIGHUP'], drain: { deadline: 60_000, until: () => undefined } }),
       )
       await nextTurn()
       await handlers.close()
@@ -326,7 +326,7 @@ const ROWS: Record<string, Record<string, Row>> = {
       const url = [await brokenTlsUrl(t)]
       const node = consul(cluster, {
         url: lend(url),
-        tls: lend({ ca: [] }),
+        ...lend({ tls: { ca: [] } }),
         services: lend(services),
         logger,
       })
@@ -382,6 +382,9 @@ const ROWS: Record<string, Record<string, Row>> = {
 /** Their calls return their result at once, or take only objects that stay in use, such as a registry. */
 const KEEP_NO_DATA = /^folkmoot\/(wire|msgpack|metrics\/.*|workers\/.*|package\.json)$/
 
+/** A store looks there for renewed values. `user-option.test.ts` and `tls-option.test.ts` erase and reuse them. */
+const CREDENTIALS = /^argument\.(user|tls)\./
+
 test('the table has every entry point', () => {
   const { exports } = JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8'))
   const entryPoints = Object.keys(exports).map((path) => path.replace('.', 'folkmoot'))
@@ -394,7 +397,10 @@ for (const [entryPoint, rows] of Object.entries(ROWS))
       test(calls, async (t) => {
         const lateReads: string[] = []
         await row(lender(lateReads), t)
-        assert.deepEqual([...new Set(lateReads)], [])
+        assert.deepEqual(
+          [...new Set(lateReads)].filter((path) => !CREDENTIALS.test(path)),
+          [],
+        )
       })
   })
 
