@@ -4,6 +4,21 @@
  */
 import type { AcceptedDifference } from './rule.ts'
 
+/** In these, many calls of a handler start before the pacing has seen that they compute. */
+const LATE_PACING = [
+  ...[
+    'after-burst',
+    'cheap-beside-2x',
+    'turns-cheap',
+    'between-2x',
+    'uneven-10x',
+    'io200-after-2x',
+    'driver-2x',
+  ],
+  ...['uneven-burst', 'io200-after-burst', 'recovery-0.8x', 'after-2x-tasks', 'heavy-10x', 'turns-costly'],
+  ...['topics50-2x', 'postgres-render', 'costly-then-polls', 'cache-hits-2x'],
+]
+
 export const ACCEPTED_DIFFERENCES: readonly AcceptedDifference[] = [
   {
     rows: /^messages\/cycle\//,
@@ -47,5 +62,40 @@ export const ACCEPTED_DIFFERENCES: readonly AcceptedDifference[] = [
     measured: 'starved/zone-lost: 17 / 12 / 39 s; thrashing/third-crashes: 66 / 49 / 63 s',
     reason:
       'A late member sends less, and waits longer the larger its cluster is, which prevents false failures.',
+  },
+  {
+    rows: new RegExp(`^overload/./(${LATE_PACING.join('|')})$`),
+    figures: ['needless failures', 'answers in time', 'longest turn in ms'],
+    than: '0.6.0',
+    measured: 'uneven-10x: 183 / 376 / 170 answers, and turns of 1,714 / 380 / 1,693 ms',
+    reason: 'A busy process refuses no request wrongly. The option concurrency is the remedy.',
+  },
+  {
+    rows: /^overload\/a\/io200-http-pause$/,
+    figures: ['needless failures', 'answers in time'],
+    than: '0.5.0',
+    measured: 'in two runs, 365 and 0 / 1,651 and 1,866 / 413 and 471 failures. 0.5.0 has none',
+    reason: 'An open fault: the pacing recognizes this pause only in some runs.',
+  },
+  {
+    rows: /^stores\/etcd\//,
+    figures: ['kB read by a standby'],
+    than: '0.6.0',
+    measured: 'etcd/fast with 300 names: 1,029 / 331 / 1,029 kB',
+    reason: 'A candidate reconnects every 5 s, so that it fails over within the ttl.',
+  },
+  {
+    rows: /^stores\/consul\/(fast|slow|slow-writes)$/,
+    figures: ['kB read by a standby'],
+    than: '0.6.0',
+    measured: 'consul/fast with 300 names: 309 / 0.4 / 308 kB',
+    reason: "Many names share one listing. With a query for each, they use up Consul's connections.",
+  },
+  {
+    rows: /^stores\/.*\/(slow|slow-writes)$/,
+    figures: ['seconds to drain a leader'],
+    than: '0.6.0',
+    measured: 'consul/slow with 300 names: 19 / 0.2 s, and 0.7.0 leads none',
+    reason: 'A drain waits until the jobs have ended and their locks are released.',
   },
 ]

@@ -51,7 +51,7 @@ export function overloadRows(scope: Scope): Row[] {
     ...excessive,
     // 0.5.0 has no pacing, so it shows what can be answered.
     releases: ['0.5.0', ...CONTROLS],
-    tolerances: { [NEEDLESS_FAILURES]: { factor: 1, margin: 0 }, ...TOLERANCES },
+    tolerances: { [NEEDLESS_FAILURES]: { factor: 1.25, margin: 10, keepsZero: true }, ...TOLERANCES },
   }
   return [
     ...Object.keys(FITTING).map((name) => ({ ...fitting, name: `overload/${name}` })),

@@ -97,19 +97,21 @@ export async function playMessages(
     for (const step of DISTURBANCES[disturbance]) await step(history)
     await finish(history)
     const lostInKill = [...work.pending.keys()].filter((id) => id < history.firstSafeId).length
+    const lost = work.pending.size - lostInKill
     // A drain is short if the queue that it would have waited for was dropped before it.
     const drained = history.drain?.isDone && work.pending.size > 0 ? undefined : history.drain
     const pausedMs = work.pausedUntil > 0 ? pauseMs : 0
     const isSlowConsumer = sizes.handlerMs >= SLOW_CONSUMER.handlerMs || pausedMs >= SLOW_CONSUMER.pauseMs
     const figures = {
-      'lost messages': work.pending.size - lostInKill,
+      'lost messages': lost,
       'lost in the kill': lostInKill,
       'handled messages': work.handled,
-      // A build that loses messages has less to do, so its time is no measure.
+      // A build that loses messages has less to do, so its time and its queue are no measure.
       'seconds to finish': work.pending.size === 0 ? (work.lastHandledAt - startedAt) / 1_000 : undefined,
       'unfinished drains': drained && Number(!drained.isDone),
       'seconds to drain': drained && drained.durationMs / 1_000,
-      [isSlowConsumer ? 'MiB queued for a slow consumer' : 'peak queue in MiB']: peakBytes / 2 ** 20,
+      [isSlowConsumer ? 'MiB queued for a slow consumer' : 'peak queue in MiB']:
+        lost === 0 ? peakBytes / 2 ** 20 : undefined,
     }
     const drawn = Object.entries({ ...sizes, pauseMs }).map((entry) => entry.join(' '))
     return { work: drawn.join(', '), figures }
