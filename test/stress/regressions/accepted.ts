@@ -85,10 +85,11 @@ export const ACCEPTED_DIFFERENCES: readonly AcceptedDifference[] = [
     reason: 'A candidate reconnects every 5 s, so that it fails over within the ttl.',
   },
   {
-    rows: /^stores\/consul\/(fast|slow|slow-writes)$/,
+    rows: /^stores\/consul\/(fast|slow|slow-writes|many-beside-old-names)$/,
     figures: ['kB read by a standby'],
     than: '0.6.0',
-    measured: 'consul/fast with 300 names: 309 / 0.4 / 308 kB',
+    measured:
+      'consul/fast with 300 names: 309 / 0.4 / 308 kB. Beside old names, about 1 MB until the listing is cut off',
     reason: "Many names share one listing. With a query for each, they use up Consul's connections.",
   },
   {

@@ -63,6 +63,12 @@ const CONDITIONS: Readonly<Record<string, Condition>> = {
   'old-names': {
     stores: ['consul'],
     typical: { ...MANY, names: 2, oldNames: 10_000 },
+    draw: (draws) => ({ names: draws.magnitude([1, 4]), oldNames: draws.magnitude([100, 10_000]) }),
+  },
+  // A row of its own, so that its accepted difference hides nothing in the row above.
+  'many-beside-old-names': {
+    stores: ['consul'],
+    typical: { ...MANY, names: 70, oldNames: 10_000 },
     draw: (draws) => ({ oldNames: draws.magnitude([100, 10_000]) }),
   },
 }
