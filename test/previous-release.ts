@@ -20,7 +20,12 @@ const FROM_THIS_BUILD = [
  * These fixtures construct the product's internal parts or read their fields, so they come from this
  * build. Add a fixture here if its released form no longer works.
  */
-const CURRENT_FIXTURES = ['support/actors', 'support/faults', 'support/link-world.js']
+const CURRENT_FIXTURES = [
+  'support/actors',
+  'support/faults',
+  'support/link-world.js',
+  'simulator/leaders/run.js',
+]
 
 /** The tests of what applications and operators use. */
 const SUBJECTS = [
