@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { before, describe, type TestContext, test } from 'node:test'
 import type { Cluster } from 'folkmoot'
 import { consul } from 'folkmoot/consul'
+import { NO_SESSIONS_PATH } from '../../src/stores/consul/poll-trigger.ts'
 import { eventually } from '../support/eventually.ts'
 import { tolerantMember } from '../support/members.ts'
 import { ConsulAgent } from '../support/servers/consul-server.ts'
@@ -62,6 +63,23 @@ describe('a standby beside 10,000 old names', { skip: without('consul') }, () =>
     await standby.resign()
     return bytes
   }
+
+  test('learns from a query without any permission that a session has ended', async () => {
+    await put('/v1/session/create', {})
+    const { ID } = Object(await put('/v1/session/create', {}))
+    const index = (await fetch(`${url}${NO_SESSIONS_PATH}`)).headers.get('x-consul-index')
+    let body: unknown
+    const blocked = fetch(`${url}${NO_SESSIONS_PATH}?index=${index}&wait=10m`)
+    const read = blocked.then(async (response) => {
+      body = await response.json()
+    })
+    // A later query with the same index shows that the first one is blocked by now.
+    await fetch(`${url}${NO_SESSIONS_PATH}?index=${index}&wait=200ms`)
+    assert.equal(body, undefined)
+    await put(`/v1/session/destroy/${ID}`, {})
+    await Promise.all([read, eventually('the query returns', () => body !== undefined)])
+    assert.deepEqual(body, [])
+  })
 
   for (const count of [2, 70]) {
     /** They have no common prefix. */

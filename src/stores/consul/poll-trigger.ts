@@ -1,11 +1,11 @@
 /**
  * Decides when locks are polled: after each change of any lock, or by a timer if Consul refuses to
- * report changes.
+ * report changes. Each release also ends a session, which cuts that timer and the rate limit short.
  */
 import { StoreRefused } from '../../errors/stores.ts'
 import { CLOCK } from '../lead/clock.ts'
 import { type AskStore, TOO_LARGE } from '../lead/requests.ts'
-import { pathOfKey, queryOf } from './key-reads.ts'
+import { pathOfKey, QUERY_TIMEOUT_MS, queryOf } from './key-reads.ts'
 
 /** Without its last slash, Consul lists only the folders `lead/` and `lead-writes/`, but watches all their keys. */
 const PREFIX = 'folkmoot/lead'
@@ -15,6 +15,12 @@ const MAX_RESPONSE_CHARS = 4_096
 const MIN_AVERAGE_INTERVAL_MS = 250
 const MAX_BURST_POLLS = 8
 const TIMER_INTERVAL_MS = 500
+/**
+ * The sessions of a node that does not exist. The query needs no permission, and returns an empty list
+ * when any session begins or ends. Consul does not document that, so nothing but speed depends on it.
+ */
+export const NO_SESSIONS_PATH = '/v1/session/node/~'
+const MIN_SESSION_QUERY_INTERVAL_MS = 20
 
 export class PollTrigger {
   readonly #ask: AskStore
@@ -22,6 +28,8 @@ export class PollTrigger {
   #index = 0
   #canQuery = true
   #allowedAt = Number.NEGATIVE_INFINITY
+  #sessionsIndex = 0
+  #sessionsQuery: Promise<void> | undefined
 
   constructor(ask: AskStore, stop: AbortSignal) {
     this.#ask = ask
@@ -30,12 +38,34 @@ export class PollTrigger {
 
   /** `interrupt` counts as a change. */
   async whenDue(interrupt: AbortSignal): Promise<void> {
+    if (!this.#canQuery) return this.#pause(TIMER_INTERVAL_MS)
     const now = CLOCK.now()
     const earliest = now - MAX_BURST_POLLS * MIN_AVERAGE_INTERVAL_MS
-    this.#allowedAt = Math.max(this.#allowedAt, earliest) + MIN_AVERAGE_INTERVAL_MS
-    if (this.#allowedAt > now) await CLOCK.sleep(this.#allowedAt - now, this.#stop)
-    if (this.#canQuery && (await this.#waitForChange(interrupt))) return
-    await CLOCK.sleep(TIMER_INTERVAL_MS, this.#stop)
+    this.#allowedAt = Math.min(now, Math.max(this.#allowedAt, earliest)) + MIN_AVERAGE_INTERVAL_MS
+    if (this.#allowedAt > now) await this.#pause(this.#allowedAt - now)
+    if (!(await this.#waitForChange(interrupt))) await this.#pause(TIMER_INTERVAL_MS)
+  }
+
+  /** Ends early if a session has begun or ended since the last pause. */
+  async #pause(durationMs: number): Promise<void> {
+    this.#sessionsQuery ??= this.#waitForSessions()
+    const hasChanged = this.#sessionsQuery.then(() => true)
+    if (await Promise.race([hasChanged, CLOCK.sleep(durationMs, this.#stop)])) this.#sessionsQuery = undefined
+  }
+
+  async #waitForSessions(): Promise<void> {
+    await CLOCK.sleep(MIN_SESSION_QUERY_INTERVAL_MS, this.#stop)
+    const { parameters, ...query } = queryOf(this.#sessionsIndex)
+    const answer = await this.#ask({
+      ...query,
+      method: 'GET',
+      path: `${NO_SESSIONS_PATH}?${parameters.join('&')}`,
+      signal: this.#stop,
+      maxChars: () => MAX_RESPONSE_CHARS,
+    }).catch(() => undefined)
+    this.#sessionsIndex = answer?.index ?? 0
+    // A query that cannot block must not cause a stream of polls.
+    if (this.#sessionsIndex === 0 && !query.waits) await CLOCK.sleep(QUERY_TIMEOUT_MS, this.#stop)
   }
 
   /** Returns false if the query failed. The next poll then shows whether there is an outage. */

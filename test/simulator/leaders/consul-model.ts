@@ -28,6 +28,7 @@ export class ConsulModel implements StoreModel {
   readonly #random: () => number
   #index = 1
   #lastSession = 0
+  #sessionsIndex = 1
 
   constructor(random: () => number) {
     this.#random = random
@@ -38,6 +39,7 @@ export class ConsulModel implements StoreModel {
     const id = path.split('/').at(-1) ?? ''
     if (path === '/v1/session/create') {
       this.#lastSession += 1
+      this.#sessionsIndex += 1
       const [ttl, delay] = ['TTL', 'LockDelay'].map((name) => Number(textAt(body, name).replace('ms', '')))
       this.#sessions.set(`s${this.#lastSession}`, {
         ttl,
@@ -83,6 +85,10 @@ export class ConsulModel implements StoreModel {
   }
 
   #read({ pathname, searchParams }: URL): StoreAnswer | undefined {
+    if (pathname.startsWith('/v1/session/node/')) {
+      const index = this.#sessionsIndex
+      return index === Number(searchParams.get('index')) ? undefined : { status: 200, body: [], index }
+    }
     const key = decodeURIComponent(pathname.replace('/v1/kv/', ''))
     const found = [...this.#entries].filter(([name]) =>
       searchParams.has('recurse') || searchParams.has('keys') ? name.startsWith(key) : name === key,
@@ -170,6 +176,7 @@ export class ConsulModel implements StoreModel {
     const session = this.#sessions.get(id)
     if (session === undefined) return
     this.#sessions.delete(id)
+    this.#sessionsIndex += 1
     this.#index += 1
     for (const [key, entry] of this.#entries) {
       if (entry.session !== id) continue

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { StoreUnavailable } from '../../../../src/errors/stores.ts'
-import { listAt } from '../../../../src/stores/lead/requests.ts'
+import { listAt, textAt } from '../../../../src/stores/lead/requests.ts'
 import { answerOf, ModelStore } from '../model-store.ts'
 import { outcomeOf } from '../virtual-time.ts'
 
@@ -14,6 +14,11 @@ async function setUp(t: TestContext, count: number, oldNames = 0) {
   const change = (Verb: string, names: readonly (string | number)[]) => {
     const body = names.map((name) => ({ KV: { Verb, Key: `folkmoot/lead/${name}`, Session } }))
     store.model.answer({ path: '/v1/txn', body, timeout: 0 }, store.time.now())
+  }
+  /** A real leader has a session for each name, and ends it after the release. */
+  const endSession = () => {
+    const ask = (path: string) => store.model.answer({ path, timeout: 0 }, store.time.now())
+    ask(`/v1/session/destroy/${textAt(ask('/v1/session/create')?.body, 'ID')}`)
   }
   const names = Array.from({ length: count }, (_, n) => String(n))
   change('lock', names)
@@ -27,7 +32,7 @@ async function setUp(t: TestContext, count: number, oldNames = 0) {
     await store.time.advance(1)
     return { stop, outcomes, freed: () => names.filter((_, n) => outcomes[n].state === 'resolved') }
   }
-  return { store, time: store.time, change, wait }
+  return { store, time: store.time, change, endSession, wait }
 }
 
 test('watches four keys without a listing, also after earlier waits', async (t) => {
@@ -185,3 +190,40 @@ test('limits its reads while other names change all the time', async (t) => {
   assert.ok(store.requestsTo(/txn/).length <= 50)
   assert.ok(store.responseChars < 5_000, `${store.responseChars} characters`)
 })
+
+for (const obstacle of ['other keys change all the time', 'it may not list any keys'])
+  test(`notices each release at once while ${obstacle}`, async (t) => {
+    const { store, time, change, endSession, wait } = await setUp(t, 10, 1_000)
+    if (obstacle === 'it may not list any keys')
+      store.intercept = ({ path }) =>
+        /recurse|keys/.test(path) ? answerOf(403, 'Permission denied') : undefined
+    const { freed } = await wait()
+    for (let n = 0; n < 60; n++) {
+      change('set', [`other-${n}`])
+      await time.advance(100)
+    }
+    for (let n = 0; n < 10; n++) {
+      change('unlock', [n])
+      endSession()
+      await time.advance(100)
+      assert.equal(freed().length, n + 1)
+    }
+    assert.equal(time.timerCount, 1, 'only the store has a timer')
+  })
+
+for (const [sessions, answerTo, maxPolls] of [
+  ['change all the time', (n: number) => answerOf(200, [], n), 500],
+  ['cannot be watched', () => answerOf(403, 'Permission denied'), 23],
+  ['have no index', () => answerOf(200, []), 23],
+] as const)
+  test(`polls at a limited rate if sessions ${sessions}`, async (t) => {
+    const { store, time, wait } = await setUp(t, 6)
+    store.intercept = ({ path }) => {
+      if (path.includes('session/node')) return answerTo(store.requests.length)
+      return /recurse|keys/.test(path) ? answerOf(403, 'Permission denied') : undefined
+    }
+    await wait()
+    await time.advance(10_000)
+    const polls = store.requestsTo(/txn/).length
+    assert.ok(polls >= 19 && polls <= maxPolls, `${polls} polls`)
+  })
