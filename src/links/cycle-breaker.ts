@@ -6,6 +6,7 @@
  * It slows down promises, so a topic enters it after its first stall, and until then a cycle is a guess.
  *
  *     no cycle   nothing changes
+ *     hidden     only the timing suggests a cycle: if single messages confirm that, a quarter of the queue
  *     possible   the queue grows a little in each tick, until it moves again
  *     certain    from now on, these handlers may fill half of the queue, and other publishers may not
  */
@@ -19,8 +20,12 @@ import type { Sender } from './sending/sender.ts'
 
 /** Reports begin one tick before a stall, so that a cycle has been counted by then. */
 const REPORT_TICKS = STALL_TICKS - 1
-/** A cycle can lead through something other than links. It gets room just before its handlers count as stuck. */
+/** A cycle that has not been recognized gets room just before its handlers count as stuck. */
 const LAST_RESORT_TICKS = STUCK_TICKS - STALL_TICKS
+/** A hidden cycle gets room after this many trials, in each of which its publishers add one message. */
+const TRIALS = 2
+/** Each trial waits this much longer than the last, so that a steady subscriber cannot move right after both. */
+const TRIAL_BACKOFF_TICKS = 2
 /** What a queue in a possible cycle may grow by in one tick. The smaller limit applies. */
 const GROWTH_PER_TICK = { bytes: 2 ** 20, messages: 64 } as const
 /** Beyond this share of a queue, publishers that are not known to be handlers add one message per tick. */
@@ -64,7 +69,7 @@ export class CycleBreaker {
       if (stall.ticks < STALL_TICKS || waiters.length === 0) continue
       this.#context.scopeHandlers(stall.topic)
       if (waiters.some(({ wait }) => isProgressOf(stall, wait))) stall.caller.onSlow(stall.topic)
-      for (const waiter of waiters) this.#makeRoom(stall.topic, waiter)
+      for (const waiter of waiters) this.#makeRoom(stall, waiter)
     }
     if (this.#steps.size > 0) this.#releaseKnownSteps(stalls)
   }
@@ -75,8 +80,8 @@ export class CycleBreaker {
     this.#willReport = true
     this.#context.environment.defer(() => {
       this.#willReport = false
-      for (const [{ topic }, waiters] of this.#report())
-        for (const waiter of waiters) if (isInCycle(topic, waiter)) this.#makeRoom(topic, waiter)
+      for (const [stall, waiters] of this.#report())
+        for (const waiter of waiters) if (isInCycle(stall.topic, waiter)) this.#makeRoom(stall, waiter)
     })
   }
 
@@ -145,7 +150,8 @@ export class CycleBreaker {
     if (handlerTopic === lane.topic) lane.leadsBack = true
   }
 
-  #makeRoom(stalledTopic: string, waiter: Waiter): void {
+  #makeRoom(stall: Stall, waiter: Waiter): void {
+    const stalledTopic = stall.topic
     const { wait, outbox, chain } = waiter
     const { topic, stillTicks } = wait.lane
     const spareBytes = outbox.spareBytes(CYCLE_QUEUE_SHARE)
@@ -157,7 +163,7 @@ export class CycleBreaker {
       if (spareBytes > 0) outbox.release(wait, spareBytes)
     } else if (stillTicks >= STALL_TICKS && chain.possible >= CYCLE_LENGTH) {
       this.#growPossibleCycle(stalledTopic, waiter, spareBytes)
-    }
+    } else if (mayHideCycle(stall, wait)) releaseHiddenCycle(stalledTopic, waiter)
   }
 
   #growPossibleCycle(stalledTopic: string, waiter: Waiter, spareBytes: number): void {
@@ -182,6 +188,27 @@ function stepOf(handlerTopic: string, topic: string): string {
 
 function isInCycle(stalledTopic: string, { wait, chain }: Waiter): boolean {
   return wait.handlerTopic === stalledTopic && chain.certain >= CYCLE_LENGTH
+}
+
+/**
+ * No report shows a cycle through a lock or an HTTP call. In such a cycle, the handlers and their queue
+ * stop and move together. If one of them has moved without the other, the subscriber is merely slow.
+ */
+function mayHideCycle({ topic, ticks }: Stall, { handlerTopic, lane }: PublisherWait): boolean {
+  if (lane.stillTicks < STALL_TICKS + TRIAL_BACKOFF_TICKS * lane.trials) return false
+  const earlierTicks = ticks - lane.stillTicks
+  if (lane.hasMoved) return earlierTicks === 0
+  // A call may have worked for a while before it filled the queue.
+  return Math.abs(earlierTicks) <= 1 || (handlerTopic === topic && earlierTicks > 0)
+}
+
+function releaseHiddenCycle(stalledTopic: string, { wait, outbox }: Waiter): void {
+  const spareBytes = outbox.spareBytes(GUESS_QUEUE_SHARE) - wait.bytes
+  if (spareBytes <= 0) return
+  const extraBytes = wait.lane.trials++ < TRIALS ? 0 : spareBytes
+  // The next calls run in the scope, even if the waiting ones do not.
+  wait.lane.raiseLimit(stalledTopic, extraBytes)
+  outbox.release(wait, extraBytes)
 }
 
 /** Handlers that wait for a queue that moves are not stuck, however long they take. */

@@ -82,3 +82,28 @@ test('uses all of its concurrency once a cycle moves again', async (t) => {
   await sim.advance((2 * calls * handlerMs) / concurrency)
   assert.equal(handled, 2 * calls)
 })
+
+for (const [jobs, parts, bytes] of [
+  [3, 40, 65_536],
+  [150, 2, 16_384],
+])
+  test(`finishes ${jobs} jobs of ${parts} parts whose cycle leads through a lock`, async (t) => {
+    const sim = await simulate({ nodes: 2 })
+    t.after(() => sim.end())
+    const [a, b] = sim.nodes.map(({ cluster }) => cluster)
+    let lock: Promise<unknown> = Promise.resolve()
+    const locked = (work: () => unknown) => () => {
+      lock = lock.then(work)
+      return lock
+    }
+    let stored = 0
+    const split = async () => {
+      for (let part = 0; part < parts; part++) await a.publish('part', new Uint8Array(bytes))
+    }
+    const store = () => stored++
+    a.subscribe('job', locked(split), { concurrency: 1 })
+    b.subscribe('part', locked(store), { concurrency: 1 })
+    for (let job = 0; job < jobs; job++) void b.publish('job')
+    await sim.advance('10s')
+    assert.equal(stored, jobs * parts)
+  })
