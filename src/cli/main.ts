@@ -3,7 +3,8 @@
  * The command `folkmoot`. From Node 22.8 on, the compiled code is cached for the next call. The
  * rest of the program is loaded after that.
  */
-import * as nodeModule from 'node:module'
+// A namespace import would have only the exports of the Node.js version that builds the package.
+import nodeModule from 'node:module'
 
 // The agent takes long to load, and a signal without a listener would end the process.
 if (process.argv[2] === 'agent') (await import('../agent/process/signals.ts')).agentSignals.listen()
