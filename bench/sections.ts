@@ -55,7 +55,7 @@ export const SECTIONS: readonly Section[] = [
   {
     name: 'messaging',
     about: 'request() and publish() beside brokers, HTTP and TCP',
-    minutes: 30,
+    minutes: 35,
     uses: ['Redis', 'NATS'],
     aliases: ['subjects'],
     overview: {
@@ -155,8 +155,8 @@ export const SECTIONS: readonly Section[] = [
   },
   {
     name: 'first-requests',
-    about: 'the first 15 s of a service, prepared and unprepared',
-    minutes: 4,
+    about: 'the first seconds of one new process, and of five',
+    minutes: 7,
     uses: ['Redis'],
     load: () => import('./sections/first-requests.ts'),
   },

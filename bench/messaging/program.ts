@@ -4,6 +4,7 @@ import { serveCalls } from '../../test/support/processes/child-process.ts'
 import { CLIENTS, type SystemName } from './clients/all.ts'
 import { type Address, type Client, type Incoming, type Outgoing, parseJson } from './clients/client.ts'
 import { clockMs, TimelineRecorder } from './timeline.ts'
+import { type TimedRequest, Traffic } from './traffic.ts'
 
 /** An order of about 440 bytes of JSON, by the way that it is read, or a number of binary bytes. */
 export type Content = 'json()' | 'payload' | number
@@ -45,6 +46,7 @@ let processes = 0
 let bytes: Buffer | undefined
 let readsPayload = false
 let recorder: TimelineRecorder | undefined
+let traffic: Traffic
 let received = 0
 /** Of published messages, if they are timed. */
 let delaysMs: number[] | undefined
@@ -130,6 +132,32 @@ const functions = {
 
   request,
   requestAtRate,
+
+  /** Enters a running service, and sends `pings` empty requests to each of its processes, one after another. */
+  async enter(running: readonly Address[], pings: number): Promise<void> {
+    const { instance } = client
+    if (instance === undefined) throw new Error('this system cannot add a process')
+    await instance.enter(running)
+    const pingRepeatedly = async (to: number) => {
+      for (let i = 0; i < pings; i++) await instance.ping(to)
+    }
+    await Promise.all(running.map((_, to) => pingRepeatedly(to)))
+  },
+
+  async leave(): Promise<void> {
+    await client.instance?.leave?.()
+  },
+
+  startTraffic(targets: readonly number[], perSecond: number): void {
+    traffic = new Traffic(targets, perSecond, (to, id) => timeRequest(to, id, []))
+  },
+
+  async addTarget(index: number): Promise<void> {
+    await client.instance?.discover?.(index)
+    traffic.addTarget(index)
+  },
+
+  stopTraffic: (): Promise<TimedRequest[]> => traffic.stop(),
 
   /** The first call starts the recording. */
   timeline() {

@@ -24,6 +24,10 @@ export interface Workload {
   run(system: System, durationMs: number): Promise<Work>
 }
 
+export const SERVICE_PROCESSES = 5
+/** Of all processes together. At the high rate, the latency on two cores is mostly the wait for a core. */
+export const SERVICE_REQUESTS_PER_SECOND = { moderate: 2_000, high: 5_000 } as const
+
 const SMALL_BYTES = 100
 const LARGE_BYTES = 1_000_000
 /** Both subscribers must receive a burst before the next starts, so that no broker drops a slow one. */
@@ -75,16 +79,17 @@ async function ping({ addresses: [address] }: System, durationMs: number): Promi
   }
 }
 
-function service(content: Content): Workload {
+function service(content: Content, perSecond: number): Workload {
+  const perProcess = perSecond / SERVICE_PROCESSES
   return {
-    title: `Five processes call each other 5,000 times a second, with JSON and an async handler that reads ${content}`,
+    title: `Five processes call each other ${perSecond.toLocaleString('en')} times a second, with JSON and an async handler that reads ${content}`,
     systems: ALL,
-    processes: 5,
+    processes: SERVICE_PROCESSES,
     content,
     sampleMs: 1_000,
     isPaced: true,
     async run({ processes }, durationMs) {
-      const all = await Promise.all(processes.map((one) => one.call('requestAtRate', 1_000, durationMs)))
+      const all = await Promise.all(processes.map((one) => one.call('requestAtRate', perProcess, durationMs)))
       return timed(all.flat())
     },
   }
@@ -112,8 +117,9 @@ function fanOut(content: Content): Workload {
 }
 
 export const WORKLOADS = {
-  service: service('json()'),
-  'service-payload': service('payload'),
+  'service-moderate': service('json()', SERVICE_REQUESTS_PER_SECOND.moderate),
+  service: service('json()', SERVICE_REQUESTS_PER_SECOND.high),
+  'service-payload': service('payload', SERVICE_REQUESTS_PER_SECOND.high),
   'fan-out': fanOut('json()'),
   'fan-out-payload': fanOut('payload'),
   sequential: { ...PAIR, title: 'One request at a time', content: SMALL_BYTES, run: requests(1) },

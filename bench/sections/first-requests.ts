@@ -1,25 +1,123 @@
-/** The first seconds of new services, with and without a step that prepares their connections. */
+/** The first seconds of one new process or of a whole new service, with and without prepared connections. */
 import { brokerVersion, isBroker } from '../../test/support/processes/brokers.ts'
-import type { Context, SectionResult } from '../../test/support/report/report.ts'
-import { spreadOf, valuesOf } from '../../test/support/report/statistics.ts'
+import type { Context, SectionResult, Table } from '../../test/support/report/report.ts'
+import { quantile, spreadOf, valuesOf } from '../../test/support/report/statistics.ts'
 import { checkNames } from '../../test/support/usage.ts'
 import { CLIENTS, type SystemName } from '../messaging/clients/all.ts'
+import { type Arrival, DEPLOYED_SYSTEMS, Deployment } from '../messaging/deployment.ts'
 import { type Sample, START_MS, sample } from '../messaging/samples.ts'
 import { LOOPBACK, System } from '../messaging/system.ts'
-import { WORKLOADS } from '../messaging/workloads.ts'
+import type { TimedRequest } from '../messaging/traffic.ts'
+import { SERVICE_REQUESTS_PER_SECOND, WORKLOADS } from '../messaging/workloads.ts'
 
 const WORKLOAD = WORKLOADS.service
-/** The requests from each process to each other one before the clock starts. */
-const STARTS = { prepared: 100, unprepared: 0 } as const
+/** The requests from a new process to each other one before it takes work. */
+const PREPARING_REQUESTS = 100
+const NEWCOMER_STARTS = { 'newcomer-prepared': PREPARING_REQUESTS, 'newcomer-unprepared': 0 }
+const SERVICE_STARTS = { prepared: PREPARING_REQUESTS, unprepared: 0 }
+const NEWCOMER_PLANS = {
+  full: {
+    rounds: 5,
+    perSecond: SERVICE_REQUESTS_PER_SECOND.moderate,
+    warmUpMs: 15_000,
+    windowsMs: [1_000, 5_000],
+  },
+  quick: { rounds: 1, perSecond: 100, warmUpMs: 0, windowsMs: [1_000] },
+}
+/** The traffic outlasts the longest window, so that collecting the results delays no measured request. */
+const OVERRUN_MS = 200
 
-interface Row {
-  readonly start: string
+interface Row<Measured> {
+  readonly title: string
   readonly system: SystemName
   readonly requests: number
-  readonly samples: Sample[]
+  readonly samples: Measured[]
 }
 
-async function firstSample({ system: name, requests }: Row, durationMs: number): Promise<Sample> {
+function rowsOf<Measured>(
+  starts: Record<string, number>,
+  supported: readonly SystemName[],
+  { rows, systems, withRelease }: Context,
+): Row<Measured>[] {
+  const chosen = systems ?? ['Folkmoot+keys', 'Redis+TLS', ...(withRelease ? ['previous+keys'] : [])]
+  const names = supported.filter(
+    (name) => chosen.includes(name) && (!isBroker(name) || brokerVersion(name) !== undefined),
+  )
+  return Object.entries(starts)
+    .filter(([start]) => rows?.includes(start) ?? true)
+    .flatMap(([start, requests]) =>
+      names.map((system) => ({ title: `${system}, ${start}`, system, requests, samples: [] })),
+    )
+}
+
+function latenciesBetween(requests: readonly TimedRequest[], fromMs: number, toMs: number): number[] {
+  return requests.filter(({ dueAt }) => dueAt >= fromMs && dueAt < toMs).map(({ latencyMs }) => latencyMs)
+}
+
+function windowTable(rows: readonly Row<Arrival>[], windowMs: number, perSecond: number): Table {
+  const cells = rows.map(({ title, samples }) => {
+    const latenciesOf = (...kinds: (keyof Arrival['requests'])[]) =>
+      samples.map(({ requests }) => kinds.flatMap((kind) => latenciesBetween(requests[kind], 0, windowMs)))
+    const cellOf = (rounds: number[][], share: number) => spreadOf(rounds.map((one) => quantile(one, share)))
+    const own = latenciesOf('sent', 'received')
+    return {
+      system: title,
+      'its requests': spreadOf(own.map(({ length }) => length)),
+      'its median, ms': cellOf(own, 0.5),
+      'its 99%, ms': cellOf(own, 0.99),
+      'sent 99%, ms': cellOf(latenciesOf('sent'), 0.99),
+      'received 99%, ms': cellOf(latenciesOf('received'), 0.99),
+      'all 99%, ms': cellOf(latenciesOf('sent', 'received', 'amongWarm'), 0.99),
+    }
+  })
+  return {
+    title: `The first ${windowMs / 1_000} s of a new process among warm ones`,
+    rows: cells,
+    note: `Four warm processes and the new one call each other ${perSecond.toLocaleString('en')} times a second, with JSON and an async handler. The requests of the new process are those that it sends or receives. Each request is timed from the moment at which it was due.`,
+  }
+}
+
+function startTable(rows: readonly Row<Arrival>[]): Table {
+  const p99Of = ({ requests, startMs }: Arrival) =>
+    quantile(latenciesBetween(requests.amongWarm, -startMs, 0), 0.99)
+  return {
+    title: 'Until the new process takes work',
+    rows: rows.map(({ title, samples }) => ({
+      system: title,
+      'start, ms': spreadOf(valuesOf(samples, 'startMs')),
+      '99% among the warm ones, ms': spreadOf(samples.map(p99Of)),
+    })),
+    note: `The start includes Node.js, the library, the join or both connections to Redis, and the preparation, whose requests are empty. Each of ${rows[0].samples.length} rounds has a new process, and the same warm ones.`,
+  }
+}
+
+async function measureNewcomers(context: Context): Promise<Table[]> {
+  const rows = rowsOf<Arrival>(NEWCOMER_STARTS, DEPLOYED_SYSTEMS, context)
+  if (rows.length === 0) return []
+  const plan = NEWCOMER_PLANS[context.size]
+  const rounds = context.tries ?? plan.rounds
+  const durationMs = Math.max(...plan.windowsMs) + OVERRUN_MS
+  const deployments = new Map<SystemName, Deployment>()
+  try {
+    for (let round = 1; round <= rounds; round++) {
+      context.log(`one new process, round ${round} of ${rounds}`)
+      for (const { system, requests, samples } of rows) {
+        let deployment = deployments.get(system)
+        if (deployment === undefined) {
+          deployment = new Deployment(system, plan.perSecond)
+          deployments.set(system, deployment)
+          await deployment.warmUp(plan.warmUpMs)
+        }
+        samples.push(await deployment.measureArrival(requests, durationMs))
+      }
+    }
+  } finally {
+    await Promise.all([...deployments.values()].map((deployment) => deployment.stop()))
+  }
+  return [...plan.windowsMs.map((windowMs) => windowTable(rows, windowMs, plan.perSecond)), startTable(rows)]
+}
+
+async function firstSample({ system: name, requests }: Row<Sample>, durationMs: number): Promise<Sample> {
   const system = new System(name, Array(WORKLOAD.processes).fill(LOOPBACK))
   try {
     await system.connect(WORKLOAD.content)
@@ -30,48 +128,36 @@ async function firstSample({ system: name, requests }: Row, durationMs: number):
   }
 }
 
-export async function run({
-  size,
-  tries,
-  withRelease,
-  rows: starts,
-  systems,
-  log,
-}: Context): Promise<SectionResult> {
-  checkNames('--rows', starts, STARTS)
-  checkNames('--systems', systems, CLIENTS)
-  const rounds = tries ?? (size === 'quick' ? 1 : 3)
-  const durationMs = size === 'quick' ? WORKLOAD.sampleMs : START_MS
-  const chosen = systems ?? ['Folkmoot+keys', 'Redis+TLS', ...(withRelease ? ['previous+keys'] : [])]
-  const names = WORKLOAD.systems.filter(
-    (name) => chosen.includes(name) && (!isBroker(name) || brokerVersion(name) !== undefined),
-  )
-  const rows = Object.entries(STARTS)
-    .filter(([start]) => starts?.includes(start) ?? true)
-    .flatMap(([start, requests]) => names.map((system): Row => ({ start, system, requests, samples: [] })))
+async function measureNewServices(context: Context): Promise<Table[]> {
+  const rows = rowsOf<Sample>(SERVICE_STARTS, WORKLOAD.systems, context)
+  if (rows.length === 0) return []
+  const rounds = context.tries ?? (context.size === 'quick' ? 1 : 3)
+  const durationMs = context.size === 'quick' ? WORKLOAD.sampleMs : START_MS
   for (let round = 1; round <= rounds; round++) {
-    log(`round ${round} of ${rounds}`)
+    context.log(`five new processes, round ${round} of ${rounds}`)
     for (const row of rows) row.samples.push(await firstSample(row, durationMs))
   }
   const inMs = (samples: Sample[], key: keyof Sample) =>
     spreadOf(valuesOf(samples, key).map((value) => value / 1_000))
-  const title = `The first ${durationMs / 1_000} s of a service`
-  const cells = rows.map(({ start, system, samples }) => ({
-    system: `${system}, ${start}`,
+  const cells = rows.map(({ title, samples }) => ({
+    system: title,
     'median, ms': inMs(samples, 'medianMicroseconds'),
     '99%, ms': inMs(samples, 'p99Microseconds'),
     'CPU, µs': spreadOf(valuesOf(samples, 'cpuMicroseconds')),
   }))
-  return {
-    title,
-    method: `${WORKLOAD.title}. Each of ${rounds} rounds has new processes. A prepared one has sent ${STARTS.prepared} requests to each other one, one after another. An unprepared one has joined or subscribed, and its first request opens the connection that carries it.`,
-    tables: [
-      {
-        title,
-        rows: cells,
-        note: 'CPU is the time of all processes, including the broker, for one request.',
-      },
-    ],
+  const note = `${WORKLOAD.title}. In each of ${rounds} rounds, all five are new. Without preparation, the first request opens the connection that carries it. CPU is the time of all processes, including the broker, for one request.`
+  return [{ title: `The first ${durationMs / 1_000} s of a service`, rows: cells, note }]
+}
+
+export async function run(context: Context): Promise<SectionResult> {
+  checkNames('--rows', context.rows, { ...NEWCOMER_STARTS, ...SERVICE_STARTS })
+  checkNames('--systems', context.systems, CLIENTS)
+  const result: SectionResult = {
+    title: 'The first seconds of new processes',
+    method: `A prepared process has sent ${PREPARING_REQUESTS} requests to each other one, one after another. An unprepared one has only joined or subscribed.`,
+    tables: await measureNewcomers(context),
     plots: [],
   }
+  context.keep?.(result)
+  return { ...result, tables: [...result.tables, ...(await measureNewServices(context))] }
 }

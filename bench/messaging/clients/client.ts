@@ -25,6 +25,17 @@ export interface Setup {
   onMessage(message: Incoming): void
 }
 
+/** What the processes of a running service do when one is added or removed. */
+export interface Instance {
+  /** Does what an application awaits at its start. */
+  enter(running: readonly Address[]): Promise<unknown>
+  /** Sends an empty request, which does not reach `onRequest`. */
+  ping(to: number): Promise<unknown>
+  /** Resolves when this process can address the new one. */
+  discover?(index: number): Promise<unknown>
+  leave?(): Promise<unknown>
+}
+
 export interface Client {
   /** The port on which this process listens, if any. */
   port?: number
@@ -34,6 +45,7 @@ export interface Client {
   /** Returns a promise if the client has backpressure. */
   publish?(payload: Outgoing): Promise<void> | undefined
   userEvent?(payload: string): Promise<unknown>
+  instance?: Instance
 }
 
 export type Open = (setup: Setup) => Promise<Client>

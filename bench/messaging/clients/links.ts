@@ -1,5 +1,5 @@
 /** Folkmoot with its default options. */
-import { type Open, TIMEOUT_MS } from './client.ts'
+import { type Address, type Open, TIMEOUT_MS } from './client.ts'
 
 const KEY = Buffer.alloc(32, 9).toString('base64')
 const REQUEST_OPTIONS = { timeout: TIMEOUT_MS }
@@ -16,18 +16,32 @@ export function links(security: 'plain' | 'keys'): Open {
     })
     for (const topic of ['request', 'lookup']) cluster.subscribe(topic, onRequest)
     if (index > 0) cluster.subscribe('message', onMessage)
+    cluster.subscribe('ping', () => '')
     let names: string[] = []
+    const join = async (peers: readonly Address[], members: number): Promise<void> => {
+      names = peers.map((_, i) => nameOf(i))
+      if (index > 0) await cluster.join([`${peers[0].ip}:${peers[0].port}`])
+      await cluster.waitFor({}, members)
+    }
     return {
       port: cluster.localMember().port,
-      async connect(all) {
-        names = all.map((_, i) => nameOf(i))
-        if (index > 0) await cluster.join([`${all[0].ip}:${all[0].port}`])
-        await cluster.waitFor({}, all.length)
-      },
+      connect: (all) => join(all, all.length),
       request: (to, payload, topic) =>
         cluster.request(names[to], topic ?? 'request', payload, REQUEST_OPTIONS),
       publish: (payload) => cluster.publish('message', payload),
       userEvent: (payload) => cluster.userEvent('deploy', payload),
+      instance: {
+        enter: (running) => join(running, running.length + 1),
+        ping: (to) => cluster.request(names[to], 'ping', '', REQUEST_OPTIONS),
+        discover(added) {
+          names[added] = nameOf(added)
+          return cluster.waitFor({ name: names[added] }, 1)
+        },
+        async leave() {
+          await cluster.leave()
+          await cluster.shutdown()
+        },
+      },
     }
   }
 }

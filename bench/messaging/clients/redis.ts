@@ -38,9 +38,14 @@ export async function redis(setup: Setup, protocol: 'TCP' | 'TLS'): Promise<Clie
   await subscribe(`inbox.${index}`, (frame) =>
     pending.resolve(frame.readUInt32BE(1), frame.subarray(HEADER_BYTES)),
   )
+  await subscribe(`ping.${index}`, (frame) => publish(`inbox.${frame[0]}`, frame))
   if (index > 0) await subscribe('message', (bytes) => onMessage(new Bytes(bytes)))
   return {
     request: (to, payload) => pending.add((id) => publish(`request.${to}`, frameOf(index, id, payload))),
     publish: (payload) => void publish('message', payload),
+    instance: {
+      enter: () => publisher.connect(),
+      ping: (to) => pending.add((id) => publish(`ping.${to}`, frameOf(index, id, ''))),
+    },
   }
 }
