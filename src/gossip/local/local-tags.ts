@@ -3,7 +3,7 @@
  * command completes when the broadcast is done, or after `broadcastTimeout`.
  *
  * Gossip about a change ends within a second. A member that has missed it notices that only if
- * it compares digests, and needs TCP to fetch it. For the others, a change is broadcast again.
+ * it compares digests. For the others, a change is broadcast again.
  */
 import { BroadcastTimeout, ClusterLeft, TagsTooLarge } from '../../errors/errors.ts'
 import { maxTagsBytes } from '../../options/encryption.ts'

@@ -18,6 +18,7 @@
 import { Throttle } from '../../util/rate-limits.ts'
 import { formatAddress, formatIp } from '../../wire/address.ts'
 import type { GossipContext } from '../context.ts'
+import type { RecentTags } from '../membership/recent-tags.ts'
 import type { Exchange } from '../streams/exchange.ts'
 import { chooseRows } from '../table/node-list.ts'
 import { NODE_STATE, pushPullPeriod } from '../table/protocol-rules.ts'
@@ -79,10 +80,10 @@ export class AntiEntropy {
   readonly #failures = new Map<string, Failure>()
   readonly #reports = new Throttle<'tcp'>(REPORT_INTERVAL_MS, 1)
 
-  constructor(context: GossipContext, pushPull: PushPull) {
+  constructor(context: GossipContext, pushPull: PushPull, recentTags: RecentTags) {
     this.#context = context
     this.#pushPull = pushPull
-    this.comparison = new ListComparison(context, (row, done) => this.#fillGaps(row, done))
+    this.comparison = new ListComparison(context, recentTags, (row, done) => this.#fillGaps(row, done))
   }
 
   begin(): void {

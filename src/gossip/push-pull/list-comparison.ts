@@ -6,7 +6,7 @@
  * stays the same while both lists get the same news, and identifies a gap even in a busy cluster.
  *
  *     observation                                     meaning             action
- *     a difference, once                              news is on its way  none
+ *     a difference, once                              news is on its way  see `recent-tags.ts`
  *     the same difference again after a wait          one list has a gap  push/pull
  *     all peers differ, and this list stays the same  many have gaps      push/pull
  *     the same difference after two push/pulls        it is permanent     ignored from now on
@@ -19,6 +19,7 @@ import { BoundedMap } from '../../util/bounded-map.ts'
 import { isLargeCluster } from '../../util/stress.ts'
 import { NEVER } from '../../util/time.ts'
 import type { GossipContext } from '../context.ts'
+import type { RecentTags } from '../membership/recent-tags.ts'
 import { NODE_STATE, pushPullPeriod } from '../table/protocol-rules.ts'
 
 /** News reaches all members within this many gossip intervals. */
@@ -54,6 +55,7 @@ interface Question {
 
 export class ListComparison implements TimedPart {
   readonly #context: GossipContext
+  readonly #recentTags: RecentTags
   readonly #startPushPull: StartPushPull
   /** Both by difference: when it has shown, and the push/pulls that have not removed it. */
   readonly #seen = new BoundedMap<number, { firstAt: number; lastAt: number }>(MAX_DIFFERENCES)
@@ -68,16 +70,17 @@ export class ListComparison implements TimedPart {
   #partner: { row: number; difference: number; askAt: number } | undefined
   #question: Question | undefined
 
-  constructor(context: GossipContext, startPushPull: StartPushPull) {
+  constructor(context: GossipContext, recentTags: RecentTags, startPushPull: StartPushPull) {
     this.#context = context
+    this.#recentTags = recentTags
     this.#startPushPull = startPushPull
   }
 
   /** Whether every member would notice soon that it has missed a message. This walks the table. */
   findsAllGaps(): boolean {
-    const { members, self, clock, settings } = this.#context
+    const { members, self } = this.#context
     // Among changes that never stop, a gap hardly ever shows as the same difference twice.
-    if (clock.now < this.#differedAt + REST_INTERVALS * settings.probeInterval) return false
+    if (!this.#isAtRest) return false
     return [self.row, ...members.activeRowsExcept(self.row)].every((row) => members.comparesLists(row))
   }
 
@@ -136,6 +139,7 @@ export class ListComparison implements TimedPart {
   #onDifference(row: number, difference: number): void {
     const { clock, self, stress } = this.#context
     if (clock.now > this.#differedAt + this.#periodMs) this.#fruitlessPushPulls = 0
+    if (this.#isAtRest) this.#recentTags.sendTo(row)
     this.#differedAt = clock.now
     const hasLasted = this.#addSighting(difference)
     const differsFromAll = this.#addToStreak()
@@ -210,6 +214,11 @@ export class ListComparison implements TimedPart {
   #requestDigest(row: number): void {
     const { members, outbox } = this.#context
     outbox.toDetector({ type: 'compare-list', row, instance: members.instance.get(row) })
+  }
+
+  get #isAtRest(): boolean {
+    const { clock, settings } = this.#context
+    return clock.now >= this.#differedAt + REST_INTERVALS * settings.probeInterval
   }
 
   get #pauseMs(): number {
