@@ -65,7 +65,7 @@ export class AntiEntropy {
   #syncedAt = Number.NEGATIVE_INFINITY
   /** The extra push/pulls that follow even if none brings a member. */
   #extras = 0
-  /** Set while those of `runSoon` remain. They also fetch user events, which no digest covers. */
+  /** Whether they must also fetch user events and leave intents, which no digest covers. */
   #needsStates = false
   #retriesLeft = 0
   #extraAt = Number.POSITIVE_INFINITY
@@ -83,7 +83,10 @@ export class AntiEntropy {
   constructor(context: GossipContext, pushPull: PushPull, recentTags: RecentTags) {
     this.#context = context
     this.#pushPull = pushPull
-    this.comparison = new ListComparison(context, recentTags, (row, done) => this.#fillGaps(row, done))
+    this.comparison = new ListComparison(context, recentTags, {
+      start: (row, done) => this.#fillGaps(row, done),
+      isExtraPending: () => this.#isExtraPlanned || this.#syncedAt === Number.POSITIVE_INFINITY,
+    })
   }
 
   begin(): void {
@@ -126,6 +129,11 @@ export class AntiEntropy {
     if (stress.isBurst) this.#extras = Math.max(this.#extras, MIN_PUSH_PULLS_AFTER_BURST)
     const since = clock.now - GAP_SIGN_WINDOW_MS - lateness.slackMs
     if (stress.areGapsLikely || this.#syncedAt > since) this.#planExtra()
+  }
+
+  /** The member that has just arrived had failed, so a partition may have healed. */
+  onReturn(): void {
+    if (this.#isExtraPlanned) this.#needsStates = true
   }
 
   wake(): void {
@@ -225,6 +233,10 @@ export class AntiEntropy {
   /** In milliseconds; 0 disables the periodic push/pull. */
   get #interval(): number {
     return this.#context.settings.pushPullInterval
+  }
+
+  get #isExtraPlanned(): boolean {
+    return this.#extraAt !== Number.POSITIVE_INFINITY
   }
 
   get #period(): number {

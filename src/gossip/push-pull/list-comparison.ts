@@ -42,7 +42,11 @@ const MAX_BUSY_MS = 2_000
 const REST_INTERVALS = 2
 const LONG_AGO = Number.NEGATIVE_INFINITY
 
-type StartPushPull = (row: number, done: (error: string) => void) => void
+interface PushPulls {
+  start(row: number, done: (error: string) => void): void
+  /** Whether the push/pull that follows several arrivals is planned or running. */
+  isExtraPending(): boolean
+}
 
 /** A member has been asked for its digest. */
 interface Question {
@@ -56,7 +60,7 @@ interface Question {
 export class ListComparison implements TimedPart {
   readonly #context: GossipContext
   readonly #recentTags: RecentTags
-  readonly #startPushPull: StartPushPull
+  readonly #pushPulls: PushPulls
   /** Both by difference: when it has shown, and the push/pulls that have not removed it. */
   readonly #seen = new BoundedMap<number, { firstAt: number; lastAt: number }>(MAX_DIFFERENCES)
   readonly #attempts = new BoundedMap<number, number>(MAX_DIFFERENCES)
@@ -70,10 +74,10 @@ export class ListComparison implements TimedPart {
   #partner: { row: number; difference: number; askAt: number } | undefined
   #question: Question | undefined
 
-  constructor(context: GossipContext, recentTags: RecentTags, startPushPull: StartPushPull) {
+  constructor(context: GossipContext, recentTags: RecentTags, pushPulls: PushPulls) {
     this.#context = context
     this.#recentTags = recentTags
-    this.#startPushPull = startPushPull
+    this.#pushPulls = pushPulls
   }
 
   /** Whether every member would notice soon that it has missed a message. This walks the table. */
@@ -146,6 +150,8 @@ export class ListComparison implements TimedPart {
     if (this.#question?.row === row) return this.#onDifferentAnswer(this.#question)
     // Each member decides about many suspects at its own time, and states would only add suspicions.
     if (self.phase !== 'alive' || stress.hasManySuspects) return
+    // A further state would take the CPU time that the arrivals need.
+    if (stress.isLate && this.#pushPulls.isExtraPending()) return
     const nextAt = Math.max(this.#busyUntil, this.#startedAt + this.#pauseMs)
     if ((hasLasted || differsFromAll) && clock.now >= nextAt) this.#repair(row, difference)
   }
@@ -180,7 +186,7 @@ export class ListComparison implements TimedPart {
     counters.add('lists.differed')
     this.#fruitlessPushPulls += 1
     this.#startedAt = clock.now
-    this.#startPushPull(row, (error) => {
+    this.#pushPulls.start(row, (error) => {
       this.#seen.delete(difference)
       if (error !== '') return
       this.#attempts.set(difference, (this.#attempts.get(difference) ?? 0) + 1)

@@ -1,7 +1,7 @@
 /** Which results of comparing digests start a push/pull. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { alive, LoneGossip, suspect } from '../../../support/actors/gossip-alone.ts'
+import { alive, dead, LoneGossip, suspect } from '../../../support/actors/gossip-alone.ts'
 import { utf8 } from '../../../support/text.ts'
 
 const STAMP = { id: 1, generation: 1, since: 1, incarnation: 1, isShared: false, comparesLists: true }
@@ -88,4 +88,39 @@ for (const [state, differences, incarnation] of [
     lone.command({ type: 'set-tags', tags: { role: 'web' } })
     dialledAfter(lone, differences)
     assert.equal(lone.gossip.context.members.incarnation.get(0), incarnation)
+  })
+
+for (const [state, delayMs, repairs] of [
+  ['punctual', 0, 1],
+  ['late', 300, 0],
+] as const)
+  test(`starts ${repairs} push/pulls for a difference while it is ${state} and members keep arriving`, () => {
+    const lone = atRest(40)
+    for (let row = 41; row < 70; row++) {
+      lone.gossip.context.lateness.addDelay(delayMs)
+      lone.receive(alive({ incarnation: 1, name: `${row}`, port: row, stamp: STAMP }))
+      compare(lone, 2, 7)
+      lone.advance(90)
+    }
+    assert.equal(lone.stats()['lists.differed'] ?? 0, repairs)
+    lone.advance(30_000)
+    dialledAfter(lone, [7, 7, 7])
+    assert.equal(lone.stats()['lists.differed'], repairs + 1)
+  })
+
+for (const absenceMs of [5_000, 120_000])
+  test(`exchanges state without asking for a digest when failed members return after ${absenceMs} ms`, () => {
+    const lone = atRest(8)
+    const rows = [2, 3, 4, 5, 6]
+    for (const row of rows) lone.receive(dead(`${row}`, 1, '1'))
+    lone.advance(absenceMs)
+    lone.toDetector.length = 0
+    for (const row of rows)
+      lone.receive(alive({ incarnation: 2, name: `${row}`, port: row, stamp: { ...STAMP, incarnation: 2 } }))
+    lone.answerMemberPings(...rows)
+    assert.equal(lone.gossip.context.members.aliveCount, 9)
+    lone.dialled.length = 0
+    lone.advance(800)
+    assert.ok(lone.toDetector.every(({ type }) => type !== 'compare-list'))
+    assert.equal(lone.dialled.length, 1)
   })
