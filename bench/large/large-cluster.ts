@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { cut } from './firewall.ts'
 import type { Identity } from './identities.ts'
-import { type FalseFailures, MemberLists } from './member-lists.ts'
+import { type CountsByKind, type FalseFailures, MemberLists } from './member-lists.ts'
 import { GossipMeter, type Usage, usageSoFar } from './meter.ts'
 import { type Kind, type Member, membersOf, type OnLine, Pack } from './pack.ts'
 
@@ -11,11 +11,12 @@ export interface Measurement {
   ms: number
   /** Wrong entries in the members' lists, or members without the event or without a successor. */
   missing: number
+  /** The wrong entries among them, by the kind of the member that has them. */
+  missingAt: CountsByKind
   hasGossipEnded: boolean
   usage: Usage
   falseFailures: FalseFailures
-  /** The members that have left gracefully, and were reported as failed. */
-  failedLeavers?: number
+  failedLeaves?: MemberLists['failedLeaves']
 }
 
 export interface Formation extends Measurement {
@@ -30,6 +31,7 @@ export interface Formation extends Measurement {
 
 interface Goal {
   missing(): number
+  missingAt?(): CountsByKind
   reachedAt(): number
 }
 
@@ -139,6 +141,7 @@ export class LargeCluster {
     }
     const goal = {
       missing: () => (remaining > 0 ? remaining : this.#lists.wrongEntries),
+      missingAt: () => (remaining > 0 ? {} : this.#lists.countWrongEntries()),
       reachedAt: () => this.#lists.correctedAt,
     }
     const measurement = await this.#measure(
@@ -147,7 +150,7 @@ export class LargeCluster {
       others.length * intervalMs + limitMs,
     )
     isOver = true
-    return { ...measurement, failedLeavers: this.#lists.failedLeavers.size }
+    return { ...measurement, failedLeaves: this.#lists.failedLeaves }
   }
 
   /**
@@ -234,6 +237,7 @@ export class LargeCluster {
     return {
       ms,
       missing,
+      missingAt: goal.missingAt?.() ?? {},
       hasGossipEnded,
       usage: meter.usage(),
       falseFailures: this.#lists.takeFalseFailures(),
@@ -242,7 +246,11 @@ export class LargeCluster {
 
   #rightLists(observers: readonly Pack[] = this.packs): Goal {
     this.#lists.observe(membersOf(observers))
-    return { missing: () => this.#lists.wrongEntries, reachedAt: () => this.#lists.correctedAt }
+    return {
+      missing: () => this.#lists.wrongEntries,
+      missingAt: () => this.#lists.countWrongEntries(),
+      reachedAt: () => this.#lists.correctedAt,
+    }
   }
 
   #remove(pack: Pack): void {

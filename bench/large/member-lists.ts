@@ -6,11 +6,13 @@ import type { Kind, Member } from './pack.ts'
 
 type Numbered = Pick<Member, 'number'>
 
+export type CountsByKind = Partial<Record<Kind, number>>
+
 export interface FalseFailures {
   /** The members that at least one member that could reach them has reported as failed. */
   members: number
   /** These reports, by the kind of the member that made them. */
-  reports: Partial<Record<Kind, number>>
+  reports: CountsByKind
   /** Reports about the other side of a partition that were due, but came after it had healed. */
   lateReports: number
 }
@@ -31,8 +33,8 @@ export class MemberLists {
   wrongEntries = 0
   /** The time of the last event that corrected such an entry. */
   correctedAt = 0
-  /** The members that have left, and that a remaining member has reported as failed. */
-  readonly failedLeavers = new Set<number>()
+  /** Reports of a member that has left as failed, by the kind of the leaver and then of the reporter. */
+  readonly failedLeaves: Partial<Record<Kind, CountsByKind>> = {}
   readonly #leavers = new Set<number>()
   readonly #lists: List[] = []
   #observers = new Set<number>()
@@ -76,6 +78,15 @@ export class MemberLists {
     this.wrongEntries = 0
     for (const observer of this.#observers)
       for (const subject of this.#lists.keys()) if (this.#isWrong(observer, subject)) this.wrongEntries += 1
+  }
+
+  /** The `wrongEntries`, by the kind of the member that has them. */
+  countWrongEntries(): CountsByKind {
+    const counts: CountsByKind = {}
+    for (const observer of this.#observers)
+      for (const subject of this.#lists.keys())
+        if (this.#isWrong(observer, subject)) increment(counts, this.#lists[observer].kind)
+    return counts
   }
 
   /** The number of a member that `observer` can reach and does not list. */
@@ -128,8 +139,11 @@ export class MemberLists {
   }
 
   #judgeFailure(list: List, subject: number, at: number): void {
-    const { side, formerSide } = this.#lists[subject]
-    if (this.#leavers.has(subject)) this.failedLeavers.add(subject)
+    const { kind, side, formerSide } = this.#lists[subject]
+    if (this.#leavers.has(subject)) {
+      this.failedLeaves[kind] ??= {}
+      increment(this.failedLeaves[kind], list.kind)
+    }
     if (side !== list.side) return
     if (formerSide !== list.formerSide) {
       // Events arrive in batches, so this one may be older than the healing.
@@ -140,6 +154,10 @@ export class MemberLists {
       }
     }
     this.#falselyFailed.add(subject)
-    this.#reports[list.kind] = (this.#reports[list.kind] ?? 0) + 1
+    increment(this.#reports, list.kind)
   }
+}
+
+function increment(counts: CountsByKind, kind: Kind): void {
+  counts[kind] = (counts[kind] ?? 0) + 1
 }

@@ -7,6 +7,7 @@ import { checkNames } from '../../test/support/usage.ts'
 import { completionCell, gossipEndCell } from '../large/cells.ts'
 import { hasFirewall } from '../large/firewall.ts'
 import type { Measurement } from '../large/large-cluster.ts'
+import type { Kind } from '../large/pack.ts'
 import {
   chooseSystems,
   defaultJoinRate,
@@ -66,12 +67,16 @@ function optional(heading: string, values: readonly number[]): Row {
   return values.some((value) => value > 0) ? { [heading]: spreadOf(values) } : {}
 }
 
+function forEachKind(cellsOf: (kind: Kind) => Row): Row {
+  return { ...cellsOf('Folkmoot'), ...cellsOf('Serf'), ...cellsOf('previous') }
+}
+
 function measurementCells(tries: readonly Measurement[]): Row {
   const spread = (of: (one: Measurement) => number) => spreadOf(tries.map(of))
-  const reportsBy = (kind: 'Folkmoot' | 'Serf' | 'previous') =>
+  const counted = (heading: string, of: (one: Measurement) => number | undefined) =>
     optional(
-      `reports by ${kind}`,
-      tries.map(({ falseFailures }) => falseFailures.reports[kind] ?? 0),
+      heading,
+      tries.map((one) => of(one) ?? 0),
     )
   return {
     'complete, s': completionCell(tries),
@@ -81,21 +86,20 @@ function measurementCells(tries: readonly Measurement[]): Row {
     connections: spread(({ usage }) => usage.connections),
     MB: spread(({ usage }) => usage.bytes / 1e6),
     'falsely failed': spread(({ falseFailures }) => falseFailures.members),
-    ...reportsBy('Folkmoot'),
-    ...reportsBy('Serf'),
-    ...reportsBy('previous'),
-    ...optional(
-      'late reports',
-      tries.map(({ falseFailures }) => falseFailures.lateReports),
+    ...forEachKind((kind) =>
+      counted(`reports by ${kind}`, ({ falseFailures }) => falseFailures.reports[kind]),
     ),
-    ...optional(
-      'leaves seen as failures',
-      tries.map(({ failedLeavers = 0 }) => failedLeavers),
+    ...counted('late reports', ({ falseFailures }) => falseFailures.lateReports),
+    ...forEachKind((leaver) =>
+      forEachKind((kind) =>
+        counted(
+          `leaves of ${leaver} failed by ${kind}`,
+          ({ failedLeaves }) => failedLeaves?.[leaver]?.[kind],
+        ),
+      ),
     ),
-    ...optional(
-      'missing',
-      tries.map(({ missing }) => missing),
-    ),
+    ...counted('missing', ({ missing }) => missing),
+    ...forEachKind((kind) => counted(`missing at ${kind}`, ({ missingAt }) => missingAt[kind])),
   }
 }
 
