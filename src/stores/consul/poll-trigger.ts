@@ -20,7 +20,7 @@ const TIMER_INTERVAL_MS = 500
  * when any session begins or ends. Consul does not document that, so nothing but speed depends on it.
  */
 export const NO_SESSIONS_PATH = '/v1/session/node/~'
-const MIN_SESSION_QUERY_INTERVAL_MS = 20
+const MIN_SESSION_QUERY_INTERVAL_MS = 50
 
 export class PollTrigger {
   readonly #ask: AskStore
@@ -50,7 +50,14 @@ export class PollTrigger {
   async #pause(durationMs: number): Promise<void> {
     this.#sessionsQuery ??= this.#waitForSessions()
     const hasChanged = this.#sessionsQuery.then(() => true)
-    if (await Promise.race([hasChanged, CLOCK.sleep(durationMs, this.#stop)])) this.#sessionsQuery = undefined
+    const timer = new AbortController()
+    try {
+      // The query also ends when the polling stops.
+      if (await Promise.race([hasChanged, CLOCK.sleep(durationMs, timer.signal)]))
+        this.#sessionsQuery = undefined
+    } finally {
+      timer.abort()
+    }
   }
 
   async #waitForSessions(): Promise<void> {

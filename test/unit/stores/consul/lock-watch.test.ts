@@ -212,7 +212,7 @@ for (const obstacle of ['other keys change all the time', 'it may not list any k
   })
 
 for (const [sessions, answerTo, maxPolls] of [
-  ['change all the time', (n: number) => answerOf(200, [], n), 500],
+  ['change all the time', (n: number) => answerOf(200, [], n), 200],
   ['cannot be watched', () => answerOf(403, 'Permission denied'), 23],
   ['have no index', () => answerOf(200, []), 23],
 ] as const)
@@ -226,4 +226,5 @@ for (const [sessions, answerTo, maxPolls] of [
     await time.advance(10_000)
     const polls = store.requestsTo(/txn/).length
     assert.ok(polls >= 19 && polls <= maxPolls, `${polls} polls`)
+    assert.ok(time.timerCount < 10, `${time.timerCount} timers`)
   })
