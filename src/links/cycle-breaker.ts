@@ -6,7 +6,7 @@
  * It slows down promises, so a topic enters it after its first stall, and until then a cycle is a guess.
  *
  *     no cycle   nothing changes
- *     hidden     only the timing suggests a cycle: if single messages confirm that, a quarter of the queue
+ *     hidden     the timing suggests a cycle. If two trials agree, the queue may fill up to half, once
  *     possible   the queue grows a little in each tick, until it moves again
  *     certain    from now on, these handlers may fill half of the queue, and other publishers may not
  */
@@ -198,12 +198,13 @@ function mayHideCycle({ topic, ticks }: Stall, { handlerTopic, lane }: Publisher
   if (lane.stillTicks < STALL_TICKS + TRIAL_BACKOFF_TICKS * lane.trials) return false
   const earlierTicks = ticks - lane.stillTicks
   if (lane.hasMoved) return earlierTicks === 0
-  // A call may have worked for a while before it filled the queue.
-  return Math.abs(earlierTicks) <= 1 || (handlerTopic === topic && earlierTicks > 0)
+  // A call may have worked for a while before it filled the queue. An unknown publisher gets less
+  // benefit of the doubt, since it may have nothing to do with the stall.
+  return earlierTicks >= -1 && (handlerTopic === topic || earlierTicks <= STALL_TICKS)
 }
 
 function releaseHiddenCycle(stalledTopic: string, { wait, outbox }: Waiter): void {
-  const spareBytes = outbox.spareBytes(GUESS_QUEUE_SHARE) - wait.bytes
+  const spareBytes = outbox.spareBytes(CYCLE_QUEUE_SHARE) - wait.bytes
   if (spareBytes <= 0) return
   const extraBytes = wait.lane.trials++ < TRIALS ? 0 : spareBytes
   // The next calls run in the scope, even if the waiting ones do not.

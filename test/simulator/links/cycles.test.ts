@@ -84,7 +84,7 @@ test('uses all of its concurrency once a cycle moves again', async (t) => {
 })
 
 for (const [jobs, parts, bytes] of [
-  [3, 40, 65_536],
+  [4, 40, 65_536],
   [150, 2, 16_384],
 ])
   test(`finishes ${jobs} jobs of ${parts} parts whose cycle leads through a lock`, async (t) => {
