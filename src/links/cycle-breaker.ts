@@ -6,7 +6,7 @@
  * It slows down promises, so a topic enters it after its first stall, and until then a cycle is a guess.
  *
  *     no cycle   nothing changes
- *     hidden     the timing suggests a cycle. If two trials agree, the queue may fill up to half, once
+ *     hidden     the timing suggests a cycle. If small trials confirm it, the queue may fill up to half, once
  *     possible   the queue grows a little in each tick, until it moves again
  *     certain    from now on, these handlers may fill half of the queue, and other publishers may not
  */
@@ -22,8 +22,10 @@ import type { Sender } from './sending/sender.ts'
 const REPORT_TICKS = STALL_TICKS - 1
 /** A cycle that has not been recognized gets room just before its handlers count as stuck. */
 const LAST_RESORT_TICKS = STUCK_TICKS - STALL_TICKS
-/** A hidden cycle gets room after this many trials, in each of which its publishers add one message. */
-const TRIALS = 2
+/** The room of each trial for a hidden cycle, beyond one message. The last lets a call with many parts finish. */
+const TRIAL_BYTES: readonly number[] = [0, 0, 2 * 2 ** 20]
+/** After this many trials, a queue that moves and stops with the handlers confirms the cycle. */
+const MIN_TRIALS = 2
 /** Each trial waits this much longer than the last, so that a steady subscriber cannot move right after both. */
 const TRIAL_BACKOFF_TICKS = 2
 /** What a queue in a possible cycle may grow by in one tick. The smaller limit applies. */
@@ -160,7 +162,7 @@ export class CycleBreaker {
       if (outbox.hasRoomForCycle(topic, stalledTopic)) outbox.release(wait, 0)
       else outbox.releaseOverfull(wait)
     } else if (stillTicks >= LAST_RESORT_TICKS) {
-      if (spareBytes > 0) outbox.release(wait, spareBytes)
+      if (spareBytes > 0) releaseWithLaterCalls(stalledTopic, waiter, spareBytes)
     } else if (stillTicks >= STALL_TICKS && chain.possible >= CYCLE_LENGTH) {
       this.#growPossibleCycle(stalledTopic, waiter, spareBytes)
     } else if (mayHideCycle(stall, wait)) releaseHiddenCycle(stalledTopic, waiter)
@@ -203,11 +205,19 @@ function mayHideCycle({ topic, ticks }: Stall, { handlerTopic, lane }: Publisher
   return earlierTicks >= -1 && (handlerTopic === topic || earlierTicks <= STALL_TICKS)
 }
 
-function releaseHiddenCycle(stalledTopic: string, { wait, outbox }: Waiter): void {
-  const spareBytes = outbox.spareBytes(CYCLE_QUEUE_SHARE) - wait.bytes
-  if (spareBytes <= 0) return
-  const extraBytes = wait.lane.trials++ < TRIALS ? 0 : spareBytes
-  // The next calls run in the scope, even if the waiting ones do not.
+function releaseHiddenCycle(stalledTopic: string, waiter: Waiter): void {
+  const { lane, bytes } = waiter.wait
+  const spareBytes = waiter.outbox.spareBytes(CYCLE_QUEUE_SHARE) - bytes
+  const isConfirmed = lane.hasMoved && lane.trials >= MIN_TRIALS
+  const extraBytes = isConfirmed ? spareBytes : TRIAL_BYTES.at(lane.trials)
+  if (spareBytes <= 0 || extraBytes === undefined) return
+  lane.trials += 1
+  lane.hasMoved = false
+  releaseWithLaterCalls(stalledTopic, waiter, Math.min(spareBytes, extraBytes))
+}
+
+/** The next calls of the topic run in the scope, even if the waiting ones do not. */
+function releaseWithLaterCalls(stalledTopic: string, { wait, outbox }: Waiter, extraBytes: number): void {
   wait.lane.raiseLimit(stalledTopic, extraBytes)
   outbox.release(wait, extraBytes)
 }

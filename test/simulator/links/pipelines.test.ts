@@ -105,3 +105,12 @@ test('loses nothing in a middle stage without `concurrency`', async (t) => {
   void source.produce(MIDDLE, 300, 256 * KiB)
   await assertAllArrive(300)
 })
+
+test('gives jobs only the room of a trial while their subscriber takes 10 s to start', async (t) => {
+  const { source, middle, sink, assertAllArrive } = await scene(t)
+  sink.consume(SINK.topic, { ms: 100, except: { from: 0, to: 1, ms: 10_000 } })
+  middle.runJobs(MIDDLE.topic, SINK, 50, 128 * KiB)
+  void source.produce(MIDDLE, 3, 0)
+  await assertAllArrive(150)
+  assert.ok(middle.figures().peakMiB < 3.5, `${middle.figures().peakMiB} MiB were queued`)
+})
