@@ -7,6 +7,7 @@ import { decodeHeaders } from '../frames/headers.ts'
 import { LinkPayload } from '../frames/link-payload.ts'
 import { FRAME, FRAME_COST_BYTES, type Frame, MAX_IDLE_LANES, OVERHEAD_BYTES } from '../frames/protocol.ts'
 import type { Message, MessageHandler, MessageHeaders } from '../types.ts'
+import { QueueSigns } from './overload-signs.ts'
 import { CallSample } from './pacing.ts'
 import type { Shedding } from './shedding.ts'
 
@@ -71,6 +72,7 @@ export class Lane extends Load {
 export class HandlerLoad extends Load {
   readonly calls = new IdMap<Call>()
   readonly sample = new CallSample()
+  readonly queue = new QueueSigns()
   #lastId = ID_BEFORE_FIRST
   #responses = 0
   #responseBytes = 0

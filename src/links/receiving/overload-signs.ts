@@ -18,14 +18,22 @@ const SCORE = { max: 32, misfit: -2 } as const
 /** A queue is certain when its length and the duration of its calls have both grown by this factor. */
 const MIN_GROWTH_FACTOR = 2
 const MIN_LATE_CALLS = 16
-/** A turn is clearly shorter than a harmful one if it takes less than this share of it. */
-const MAX_SHORT_TURN_SHARE = 1 / 3
-/** A gap without a finished call is long from this share of its turn on. */
-const MAX_GAP_SHARE = 1 / 4
-/** A turn that has grown more than this may be a pause, even if it is in proportion to its calls. */
+/** A dependency that slows down looks like a queue. A queue's calls get slower by this share of the time that passes. */
+const MIN_SLOWDOWN_SHARE = 1 / 10
+/** Two turns are compared if their lengths or their calls differ by this factor. */
+const MIN_STEP_FACTOR = 1.4
+/** Lengths and calls have changed together if neither has doubled or halved this many times as often as the other. */
+const MAX_STEP_MISMATCH_FACTOR = 2
+/** Two turns took the same time for each finished call if those times differ by less than this factor. */
+const MAX_COST_CHANGE_FACTOR = 1.2
+/** An application with irregular tasks soon falls below `plausible`, and then cannot reach `enough` by chance. */
+const STEP_SCORE = { min: -16, plausible: -4, enough: 3 } as const
+/** A turn that is this many times as long as each of the two before it may be a pause. */
 const MAX_TURN_GROWTH_FACTOR = 5
-/** How often later turns must show each sign that confirms a harmful one. */
-const MIN_CONFIRMATIONS = 2
+/** The pacing has helped if it blames handlers in `turns` turns that are shorter than `maxShare` of the harmful one. */
+const RELIEF = { turns: 2, maxShare: 1 / 2 } as const
+/** Older turns belong to another incident. */
+const MAX_TURN_AGE_MS = 5_000
 
 /**
  * Finds a queue inside a handler, for a pool or for the thread. In a queue, a call takes longer in
@@ -34,7 +42,7 @@ const MIN_CONFIRMATIONS = 2
  */
 export class QueueSigns {
   /** The call from which the durations of later ones are predicted. */
-  #first = { calls: 0, elapsedMs: 0 }
+  #first = { calls: 0, elapsedMs: 0, at: 0 }
   #score = 0
   #lateCalls = 0
   #lastFinishAt = 0
@@ -47,11 +55,14 @@ export class QueueSigns {
     this.#lastFinishAt = now
     const callsGrowth = calls / this.#first.calls
     const timeGrowth = elapsedMs / this.#first.elapsedMs
-    const fits = isNear(callsGrowth, timeGrowth)
+    const fits = isNear(callsGrowth, timeGrowth, MAX_PREDICTION_ERROR_FACTOR)
     const hasGrown = Math.min(callsGrowth, timeGrowth) >= MIN_GROWTH_FACTOR
+    const isSteep = elapsedMs - this.#first.elapsedMs >= MIN_SLOWDOWN_SHARE * (now - this.#first.at)
     this.#score = Math.min(SCORE.max, this.#score + (fits ? 1 : SCORE.misfit))
-    if (hasStoodStill || this.#score < 0) {
-      this.#first = { calls, elapsedMs }
+    // A queue that forms later must not be compared with a call from the steady time before it.
+    const isSteady = !isSteep && now - this.#first.at > timeoutMs
+    if (hasStoodStill || isSteady || this.#score < 0) {
+      this.#first = { calls, elapsedMs, at: now }
       this.#score = this.#lateCalls = 0
     } else if (fits && hasGrown && now > call.deadline) this.#lateCalls += 1
     return this.#lateCalls >= MIN_LATE_CALLS ? { kind: 'late', calls, elapsedMs } : undefined
@@ -59,110 +70,96 @@ export class QueueSigns {
 }
 
 /**
- * Finds handlers that block the event loop. One harmful turn may have any cause, so later turns must confirm it:
+ * Finds a handler that blocks the event loop. One harmful turn may have any cause, so one of two signs must confirm it:
  *
- * - If the pacing takes hold, turns get shorter, and it blames the same subscription again.
- * - If it does not, the harm repeats, and short and long turns alike take the same time for each call.
- *
- * A harmful turn with a long gap may be a task of the application. It counts only if it has grown from
- * the turn before, in proportion to its calls.
+ * - From one long turn to the next, the length rises and falls with the handler's calls. If other work causes
+ *   the long turns, the calls pile up one turn later instead.
+ * - The pacing makes the turns shorter, and keeps blaming handlers for them.
  */
 export class BlockSigns {
-  #paced: (Harm & { confirmations: number }) | undefined
-  #repeated: (Harm & { readonly costMs: number; harmfulTurns: number; shortTurns: number }) | undefined
-  #confirmed: Harm | undefined
-  #lastTurn = { turnMs: 0, finished: 0 }
-  #caughtUpAt = 0
+  #running = 0
+  /** The most calls that have run at once in this turn. */
+  #peak = 0
+  #finished = 0
+  #last: LongTurn = { turnMs: 0, calls: 0, finished: 0, at: Number.NEGATIVE_INFINITY }
+  /** Counts the steps in which length and calls have changed together, less those in which they have not. */
+  #score = 0
+  #harm: { readonly overload: Overload; readonly at: number } | undefined
+  #earlierTurnMs = 0
+  #relievedTurns = 0
+  #confirmed: Overload | undefined
 
-  overloadOf(suspect: Suspect): Overload | undefined {
-    return this.#confirmed?.suspect === suspect ? this.#confirmed.overload : undefined
+  /** Returns the number of running calls. */
+  onStarted(): number {
+    this.#running += 1
+    this.#peak = Math.max(this.#peak, this.#running)
+    return this.#running
   }
 
-  /** The calls that have piled up in a pause can take as long again. */
-  onPause(pauseMs: number, now: number): void {
-    this.#caughtUpAt = Math.max(this.#caughtUpAt, now + pauseMs)
+  onFinished(): Overload | undefined {
+    this.#running -= 1
+    this.#finished += 1
+    return this.#confirmed
   }
 
-  onLongTurn(suspects: Iterable<Suspect>, turn: LongTurn, now: number): void {
-    const { turnMs, finished, isHarmful } = turn
-    this.#compareWithHarm(turn)
-    const last = this.#lastTurn
-    this.#lastTurn = turn
-    if (!isHarmful) return
-    const suspect = costliestOf(suspects)
-    if (suspect === undefined || suspect.peakRunning < MANY_CALLS) return
-    const overload: Overload = { kind: 'blocking', calls: suspect.peakRunning, elapsedMs: turnMs }
-    const costMs = turnMs / finished
-    // Calls that only wait also finish in proportion to the time, but most of them outlast the turn.
-    const isProportional =
-      isNear(last.turnMs, last.finished * costMs) && isNear(finished, suspect.peakRunning)
-    const hasGrown = isProportional && turnMs >= MAX_PREDICTION_ERROR_FACTOR * last.turnMs
-    const isGradual = hasGrown && turnMs <= MAX_TURN_GROWTH_FACTOR * last.turnMs
-    const mayBeHandlers = isGradual || turn.longestGapMs < MAX_GAP_SHARE * turnMs
-    const followsPause = now - turnMs < this.#caughtUpAt
-    if (!followsPause && mayBeHandlers && this.#paced?.suspect !== suspect)
-      this.#paced = { suspect, overload, confirmations: 0 }
-    if (hasGrown && this.#repeated?.suspect !== suspect)
-      this.#repeated = { suspect, overload, costMs, harmfulTurns: 0, shortTurns: 0 }
+  onTurnEnded(): void {
+    this.#peak = this.#running
+    this.#finished = 0
   }
 
-  onBlamed(suspects: Iterable<Suspect>, turnMs: number): void {
-    const harm = this.#paced
-    // Turns that the application fills do not get shorter when handlers are paced.
-    if (harm === undefined || !isShorter(turnMs, harm) || harm.suspect !== costliestOf(suspects)) return
-    if (++harm.confirmations >= MIN_CONFIRMATIONS) this.#confirmed = harm
+  onLongTurn(turnMs: number, { isHarmful, isBlamed }: Verdict, now: number): void {
+    const calls = Math.max(1, this.#peak)
+    const last = this.#last
+    const isGradual = turnMs < MAX_TURN_GROWTH_FACTOR * Math.max(last.turnMs, this.#earlierTurnMs)
+    this.#earlierTurnMs = last.turnMs
+    this.#last = { turnMs, calls, finished: this.#finished, at: now }
+    if (now - turnMs - last.at > MAX_TURN_AGE_MS) return
+    const step = stepOf(last, this.#last)
+    if (step === 'apart') this.#score = Math.max(STEP_SCORE.min, this.#score - 1)
+    if (step === 'together') this.#score = Math.min(STEP_SCORE.enough, this.#score + 1)
+    // Only an earlier harm counts. Until it starts the pacing, calls also rise with the application's growing work.
+    const harm =
+      this.#harm !== undefined && now - this.#harm.at <= MAX_TURN_AGE_MS ? this.#harm.overload : undefined
+    if (harm !== undefined) {
+      if (isBlamed && !isHarmful && turnMs < RELIEF.maxShare * harm.elapsedMs) this.#relievedTurns += 1
+      if (this.#score === STEP_SCORE.enough || this.#relievedTurns >= RELIEF.turns) this.#confirmed = harm
+    }
+    const mayBeHandler = (isGradual || step === 'together') && this.#score >= STEP_SCORE.plausible
+    if (isHarmful && mayBeHandler && calls >= MANY_CALLS && turnMs > (harm?.elapsedMs ?? 0)) {
+      this.#harm = { overload: { kind: 'blocking', calls, elapsedMs: turnMs }, at: now }
+      this.#relievedTurns = 0
+    }
   }
+}
 
-  /** If a paced turn is longer than the handlers explain, other work may also have caused the harm. */
-  onPredicted(turnMs: number, predictedMs: number): void {
-    if (turnMs > MAX_PREDICTION_ERROR_FACTOR * predictedMs) this.#paced = undefined
-  }
-
-  onUnpaced(): void {
-    this.#paced = undefined
-  }
-
-  #compareWithHarm({ turnMs, finished, isHarmful }: LongTurn): void {
-    const harm = this.#repeated
-    if (harm === undefined) return
-    if (!isNear(turnMs, finished * harm.costMs)) this.#repeated = undefined
-    else if (isShorter(turnMs, harm)) harm.shortTurns += 1
-    else if (isHarmful) harm.harmfulTurns += 1
-    if (Math.min(harm.harmfulTurns, harm.shortTurns) >= MIN_CONFIRMATIONS) this.#confirmed = harm
-  }
+/** What the pacing has concluded from a turn. */
+interface Verdict {
+  readonly isHarmful: boolean
+  /** Whether it has estimated the handlers' cost from this turn. */
+  readonly isBlamed: boolean
 }
 
 interface LongTurn {
   readonly turnMs: number
-  /** The calls that have finished in it. */
+  /** The most calls that have run at once in it, and how many have finished. */
+  readonly calls: number
   readonly finished: number
-  /** The longest time in which none has. */
-  readonly longestGapMs: number
-  readonly isHarmful: boolean
+  readonly at: number
 }
 
-/** A harmful turn, and the subscription that has taken most of it. */
-interface Harm {
-  readonly suspect: Suspect
-  readonly overload: Overload
+/** How the length and the calls have changed between two turns. */
+function stepOf(a: LongTurn, b: LongTurn): 'together' | 'apart' | 'unclear' {
+  if (isNear(a.turnMs, b.turnMs, MIN_STEP_FACTOR) && isNear(a.calls, b.calls, MIN_STEP_FACTOR))
+    return 'unclear'
+  const exponent = Math.log(a.turnMs / b.turnMs) / Math.log(a.calls / b.calls)
+  if (isNear(exponent, 1, MAX_STEP_MISMATCH_FACTOR)) return 'together'
+  // With slow I/O, many running calls only wait, and the finished ones explain the length.
+  if (!isNear(a.turnMs / a.finished, b.turnMs / b.finished, MAX_COST_CHANGE_FACTOR)) return 'apart'
+  // Long polls also finish in proportion to the time, but many of them outlast a turn.
+  const longer = a.turnMs > b.turnMs ? a : b
+  return isNear(longer.finished, longer.calls, MAX_COST_CHANGE_FACTOR) ? 'together' : 'unclear'
 }
 
-/** What the pacing has measured of a subscription's recent calls. */
-interface Suspect {
-  readonly peakRunning: number
-  readonly gapsMs: number
-}
-
-function isNear(a: number, b: number): boolean {
-  return Math.max(a, b) < MAX_PREDICTION_ERROR_FACTOR * Math.min(a, b)
-}
-
-function isShorter(turnMs: number, { overload }: Harm): boolean {
-  return turnMs < MAX_SHORT_TURN_SHARE * overload.elapsedMs
-}
-
-function costliestOf(suspects: Iterable<Suspect>): Suspect | undefined {
-  let costliest: Suspect | undefined
-  for (const suspect of suspects) if (suspect.gapsMs >= (costliest?.gapsMs ?? 0)) costliest = suspect
-  return costliest
+function isNear(a: number, b: number, factor: number): boolean {
+  return Math.max(a, b) < factor * Math.min(a, b)
 }

@@ -7,20 +7,18 @@
  *
  * - Their work is visible: their ends are evenly spaced and fill most of the turn. Work of the
  *   application leaves a few long gaps instead.
- * - Harm is already done: the turn has made requests finish too late, or it has taken a second. This is only a
- *   suspicion, which ends unless the next turns are as long as the estimates predict.
+ * - Harm is already done: requests have finished too late, or another long turn has come with one of a second.
+ *   This is only a suspicion, which ends unless the next turns are as long as the estimates predict.
  *
- * One sudden gap in a steady load is probably a pause of the process. On a busy thread, the suspicion that
- * follows it lets calls start faster than they had been finishing, so their backlog only shrinks. It does not
- * let the whole backlog start at once, since that would block the thread again if the handlers do compute.
+ * A single, sudden turn may be a pause of the process, so it only begins a trial: a limited number of calls
+ * start, and the rest follow unless those cause another long turn.
  *
  * Each start is then charged the estimate of its subscription. The estimates fade until the next long turn.
  * If calls differ in cost, only a part of their work is visible. That part is too weak a sign to start
  * the pacing, but it renews the estimates.
  */
-import { BlockSigns, QueueSigns } from './overload-signs.ts'
+import { BlockSigns } from './overload-signs.ts'
 import type { Timed } from './shedding.ts'
-import { type Pause, UsualLoad } from './usual-load.ts'
 
 /** Visible work of this length starts the pacing. This much estimated work may then start at once. */
 export const LONG_TURN_MS = 50
@@ -37,7 +35,7 @@ const MIN_CALLS = 4
  * The share of its estimate that a call is charged. It starts below 1, so that pacing never leaves
  * the thread idle, and decays until pacing stops at one of the `last` values.
  */
-const WEIGHT = { first: 0.7, lastOfSuspicion: 0.15, last: 0.02 } as const
+const WEIGHT = { first: 0.7, firstOfTrial: 0.15, lastOfSuspicion: 0.15, last: 0.02 } as const
 const HALF_LIFE_MS = { usual: 650, idleSuspicion: 80 } as const
 /** Turns are measured for this long after the last start or end of a call. */
 const WATCH_MS = 1_000
@@ -55,15 +53,16 @@ const OTHER_WORK = { factor: 2, maxMs: 3 * LONG_TURN_MS } as const
 const UNEXPLAINED_TURN_FACTOR = 3
 /** A turn renews a suspicion if it takes `minMs`, and is `factor` times as long as the shortest one since it began. */
 const GROWN_TURN = { minMs: 2.5 * LONG_TURN_MS, factor: 1.5 } as const
+/** A turn is sudden if it is `factor` times as long as the longest earlier one, whose length fades. */
+const SUDDEN_TURN = { factor: 3, halfLifeMs: 1_000 } as const
+/** A trial ends after `waitMs` without a turn that takes `minTurnMs`, and would have been sudden before it. */
+const TRIAL = { waitMs: 150, minTurnMs: 200 } as const
 /** A sample is dropped when its count of calls has faded below this. */
 const MIN_SAMPLE_CALLS = 0.1
 
 /** The recent calls of one subscription, while the thread has been busy. */
 export class CallSample {
-  readonly queue = new QueueSigns()
-  running = 0
-  /** The most calls that have run at once in this turn. */
-  peakRunning = 0
+  readonly blocks = new BlockSigns()
   started = 0
   finished = 0
   /** The sum of the gaps before their ends, and the last two of these gaps. */
@@ -76,29 +75,7 @@ export class CallSample {
   }
 }
 
-interface Suspicion {
-  turns: number
-  shortestMs: number
-  /** Set if the harmful turn looked like a pause of a busy process. */
-  readonly pause: Pause | undefined
-}
-
-/**
- * Whether to work off the backlog of a pause at the usual rate. A thread with idle time does not need that,
- * since its short turns end a wrong suspicion.
- */
-function canCatchUp(pause: Pause | undefined): boolean {
-  return pause?.fitsDeadlines === true && pause.usualTurnMs >= SHORT_TURN_MS
-}
-
-/** The estimate at which calls start as fast as they finished before a pause. They start once in a turn. */
-function costBefore({ callsPerMs, usualTurnMs }: Pause): number {
-  return LONG_TURN_MS / (callsPerMs * Math.max(LONG_TURN_MS, usualTurnMs))
-}
-
 export class Pacing {
-  readonly blocks = new BlockSigns()
-  readonly #usual = new UsualLoad()
   readonly #samples = new Set<CallSample>()
   /** The estimate for one call, by subscription. Subscriptions with few calls share the default. */
   readonly #costsMs = new Map<CallSample, number>()
@@ -106,25 +83,22 @@ export class Pacing {
   /** 0 while nothing is paced. */
   #weight = 0
   /** The turns since handlers were suspected. Undefined if their work is visible, or nothing is paced. */
-  #suspicion: Suspicion | undefined
+  #suspicion: { turns: number; shortestMs: number } | undefined
+  #trial: { at: number; readonly minTurnMs: number; readonly followsBlock: boolean } | undefined
   /** What handlers may do in a turn beyond `LONG_TURN_MS`, because the last turn had other work. */
   #extraMs = 0
   /** When the thread will have done the work that was started, if the estimates are right. */
   #workEndsAt = 0
   #turn = { beganAt: 0, finished: 0, visibleMs: 0, estimatedMs: 0, lateCalls: 0, longestGapMs: 0 }
   #lastTurnMs = 0
+  #recentTurnMs = 0
   #running = 0
   #lastCallAt = 0
   #lastFinishAt = 0
 
-  /** How much later than its handler's end a paced response may leave, since it waits for the end of a turn. */
-  get responseDelayMs(): number {
-    return this.#weight > 0 ? (2 * (LONG_TURN_MS + this.#extraMs)) / WEIGHT.first : 0
-  }
-
   /** Whether the thread was idle although starts are paced, as it is while all running calls wait for slow I/O. */
   get hasIdled(): boolean {
-    return this.#weight > 0 && this.#lastTurnMs < SHORT_TURN_MS
+    return this.#weight > 0 && this.#trial === undefined && this.#lastTurnMs < SHORT_TURN_MS
   }
 
   /** The time that the starts so far are estimated to take beyond `now`. */
@@ -144,8 +118,6 @@ export class Pacing {
   onStarted(sample: CallSample, now: number): void {
     if (sample.calls === 0) this.#samples.add(sample)
     sample.started += 1
-    sample.running += 1
-    sample.peakRunning = Math.max(sample.peakRunning, sample.running)
     this.#running += 1
     this.#lastCallAt = now
     if (this.#weight === 0) return
@@ -158,14 +130,12 @@ export class Pacing {
     this.#running -= 1
     this.#lastCallAt = this.#lastFinishAt = now
     this.#turn.finished += 1
-    this.#usual.onFinished(call.deadline - now)
     if (this.#weight > 0) this.#turn.estimatedMs += this.#costOf(sample)
     this.#turn.visibleMs += Math.min(gapMs, sample.lastGapMs, sample.earlierGapMs)
     const minTurnMs = MIN_LATE_TURN_FRACTION * (call.deadline - call.arrivedAt)
     if (now > call.deadline && now - this.#turn.beganAt >= minTurnMs) this.#turn.lateCalls += 1
     if (sample.calls === 0) this.#samples.add(sample)
     sample.finished += 1
-    sample.running -= 1
     sample.gapsMs += gapMs
     sample.earlierGapMs = sample.lastGapMs
     sample.lastGapMs = gapMs
@@ -179,14 +149,14 @@ export class Pacing {
   onTurn(turnMs: number, now: number): void {
     const elapsedMs = now - this.#turn.beganAt
     const isShort = turnMs < SHORT_TURN_MS
-    const wasPaced = this.#weight > 0
     const isIdleSuspicion = isShort && this.#suspicion !== undefined
     this.#weight *= 0.5 ** (elapsedMs / (isIdleSuspicion ? HALF_LIFE_MS.idleSuspicion : HALF_LIFE_MS.usual))
     const isCheaper = this.#turn.estimatedMs > OVERESTIMATE_FACTOR * Math.max(turnMs, SHORT_TURN_MS)
     if (isCheaper && this.#suspicion === undefined) this.#weight /= 2
     if (this.#weight < (this.#suspicion === undefined ? WEIGHT.last : WEIGHT.lastOfSuspicion)) this.#stop()
-    if (!isShort) this.#judge(turnMs, wasPaced, now)
-    this.#usual.onTurn(turnMs, this.#turn.finished, this.#running, now)
+    if (!isShort) this.#judge(turnMs, now)
+    if (this.#trial !== undefined && now - this.#trial.at >= TRIAL.waitMs) this.#stop()
+    this.#recentTurnMs = Math.max(turnMs, this.#recentTurnMs * 0.5 ** (elapsedMs / SUDDEN_TURN.halfLifeMs))
     // Forget the samples only after two short turns: handlers that await more than once can leave
     // one short turn between long ones.
     if (isShort && this.#lastTurnMs < SHORT_TURN_MS) this.forgetCalls(now)
@@ -201,9 +171,7 @@ export class Pacing {
   }
 
   #costOf(sample: CallSample): number {
-    const costMs = this.#costsMs.get(sample) ?? this.#defaultCostMs
-    const pause = this.#suspicion?.pause
-    return pause === undefined ? costMs : Math.min(costMs, costBefore(pause))
+    return this.#costsMs.get(sample) ?? this.#defaultCostMs
   }
 
   /** The longest time in this turn, until `now`, in which no call has finished. */
@@ -211,7 +179,7 @@ export class Pacing {
     return Math.max(this.#turn.longestGapMs, now - Math.max(this.#lastFinishAt, this.#turn.beganAt))
   }
 
-  #judge(turnMs: number, wasPaced: boolean, now: number): void {
+  #judge(turnMs: number, now: number): void {
     const { finished, visibleMs, lateCalls } = this.#turn
     const otherMs = Math.max(0, turnMs - visibleMs)
     const calls = this.#running + finished
@@ -219,52 +187,50 @@ export class Pacing {
     const fillsTurn = visibleMs >= VISIBLE_WORK_FACTOR * otherMs
     const renewsPacing = this.#weight > 0 && visibleMs >= MIN_PACED_VISIBLE_SHARE * (turnMs - longestGapMs)
     const isVisible = visibleMs >= LONG_TURN_MS && (fillsTurn || renewsPacing)
-    const isHarmful =
-      (lateCalls >= MIN_CALLS && turnMs >= LONG_TURN_MS) ||
-      (turnMs >= HARMFUL_TURN.ms && calls >= HARMFUL_TURN.calls)
-    const pause = this.#usual.pauseIn(turnMs, longestGapMs, calls)
-    if (isVisible && calls >= MIN_CALLS) {
-      this.#estimate(false, now)
-      this.blocks.onBlamed(this.#samples, turnMs)
-    } else if (this.#suspicion !== undefined) this.#testSuspicion(this.#suspicion, turnMs, now)
-    else if (isHarmful) this.#estimate(true, now, !wasPaced && canCatchUp(pause) ? pause : undefined)
-    if (pause !== undefined) this.blocks.onPause(longestGapMs, now)
+    const isLate = lateCalls >= MIN_CALLS && turnMs >= LONG_TURN_MS
+    const isBlocked = turnMs >= HARMFUL_TURN.ms && calls >= HARMFUL_TURN.calls
+    const mayExplainTurn = finished >= Math.max(MIN_CALLS, turnMs / LONG_TURN_MS)
+    const suddenMs = Math.max(LONG_TURN_MS, SUDDEN_TURN.factor * this.#recentTurnMs)
+    if (isVisible && calls >= MIN_CALLS) this.#estimate('visible', now)
+    else if (this.#suspicion !== undefined) this.#testSuspicion(this.#suspicion, turnMs, now)
+    else if (isLate || (isBlocked && turnMs < suddenMs)) this.#estimate('suspicion', now)
+    else if (isBlocked || (turnMs >= suddenMs && mayExplainTurn && this.#weight === 0)) {
+      this.#estimate('trial', now)
+      this.#trial = { at: now, minTurnMs: Math.max(TRIAL.minTurnMs, suddenMs), followsBlock: isBlocked }
+    } else if (this.#trial !== undefined && turnMs >= this.#trial.minTurnMs) {
+      if (this.#trial.followsBlock) this.#estimate('suspicion', now)
+      else this.#trial.at = now
+    }
+    const verdict = { isHarmful: isLate || isBlocked, isBlamed: this.#weight === WEIGHT.first }
     if (turnMs >= LONG_TURN_MS)
-      this.blocks.onLongTurn(this.#samples, { turnMs, finished, longestGapMs, isHarmful }, now)
+      for (const { blocks } of this.#samples) blocks.onLongTurn(turnMs, verdict, now)
     // Only one gap counts as other work. The rest may be the hidden work of uneven calls, and if that
     // earned them more starts, each turn would be longer than the last.
     const extraMs = OTHER_WORK.factor * Math.min(otherMs, longestGapMs, OTHER_WORK.maxMs)
-    this.#extraMs = this.#suspicion === undefined ? extraMs : 0
+    this.#extraMs = this.#suspicion === undefined && this.#trial === undefined ? extraMs : 0
   }
 
   /**
    * Tests whether the suspected handlers cause the long turns. If they do, turns grow gradually as
    * the estimates fade. A sudden jump has another cause, and ends the pacing.
    */
-  #testSuspicion(suspicion: Suspicion, turnMs: number, now: number): void {
+  #testSuspicion(suspicion: { turns: number; shortestMs: number }, turnMs: number, now: number): void {
     // The first turn still has the calls that started without pacing.
     if (suspicion.turns++ === 0) return
     suspicion.shortestMs = Math.min(suspicion.shortestMs, turnMs)
     const predictedMs = LONG_TURN_MS / this.#weight
     const grownMs = Math.max(GROWN_TURN.minMs, GROWN_TURN.factor * suspicion.shortestMs)
-    this.blocks.onPredicted(turnMs, predictedMs)
-    if (suspicion.pause !== undefined) {
-      // A second long turn shows that the calls do compute.
-      if (turnMs >= Math.max(grownMs, suspicion.pause.suddenMs)) this.#estimate(true, now)
-    } else if (turnMs > UNEXPLAINED_TURN_FACTOR * predictedMs) this.#stop()
-    else if (turnMs >= grownMs) {
-      this.#estimate(true, now)
-      this.blocks.onBlamed(this.#samples, turnMs)
-    }
+    if (turnMs > UNEXPLAINED_TURN_FACTOR * predictedMs) this.#stop()
+    else if (turnMs >= grownMs) this.#estimate('suspicion', now)
   }
 
-  #estimate(isSuspicion: boolean, now: number, pause?: Pause): void {
+  #estimate(reason: 'visible' | 'suspicion' | 'trial', now: number): void {
     const rare = { calls: 0, gapsMs: 0 }
     let allCalls = 0
     for (const { calls } of this.#samples) allCalls += calls
     // The time since the last call finished may be work between two `await`s of any call, so all
     // calls share it.
-    const sharedMs = isSuspicion ? (now - this.#lastFinishAt) / Math.max(allCalls, this.#running) : 0
+    const sharedMs = reason === 'visible' ? 0 : (now - this.#lastFinishAt) / Math.max(allCalls, this.#running)
     this.#costsMs.clear()
     for (const sample of this.#samples) {
       if (sample.calls >= MIN_CALLS) this.#costsMs.set(sample, sharedMs + sample.gapsMs / sample.calls)
@@ -274,14 +240,14 @@ export class Pacing {
       }
     }
     this.#defaultCostMs = sharedMs + rare.gapsMs / Math.max(1, rare.calls)
-    this.#weight = WEIGHT.first
-    this.#suspicion = isSuspicion ? { turns: 0, shortestMs: Number.POSITIVE_INFINITY, pause } : undefined
+    this.#weight = reason === 'trial' ? WEIGHT.firstOfTrial : WEIGHT.first
+    this.#trial = undefined
+    this.#suspicion = reason === 'suspicion' ? { turns: 0, shortestMs: Number.POSITIVE_INFINITY } : undefined
   }
 
   #stop(): void {
     this.#weight = this.#workEndsAt = 0
-    this.#suspicion = undefined
-    this.blocks.onUnpaced()
+    this.#suspicion = this.#trial = undefined
     this.#costsMs.clear()
   }
 
@@ -289,7 +255,7 @@ export class Pacing {
   #fadeSamples(factor: number, now: number): void {
     this.#turn = { beganAt: now, finished: 0, visibleMs: 0, estimatedMs: 0, lateCalls: 0, longestGapMs: 0 }
     for (const sample of this.#samples) {
-      sample.peakRunning = sample.running
+      sample.blocks.onTurnEnded()
       sample.started *= factor
       sample.finished *= factor
       sample.gapsMs *= factor

@@ -88,7 +88,7 @@ export class RunningCalls {
     try {
       const message = new ReceivedMessage(call, payload)
       if (subscriber.isIterator) return void handler(message)
-      const value = this.#context.inContext(this.#call, handler, message)
+      const value = this.#context.inContext(call.isScoped ? this.#callInScope : this.#call, handler, message)
       if (isThenable(value)) void this.#await(value, call, subscriber, now)
       else if (call.isRequest) this.#respond(call, value)
     } catch (error) {
@@ -96,10 +96,12 @@ export class RunningCalls {
     }
   }
 
-  readonly #call = (handler: MessageHandler, message: Message): unknown => {
+  readonly #call = (handler: MessageHandler, message: Message): unknown =>
+    this.#context.environment.callHandler(handler, message)
+
+  readonly #callInScope = (handler: MessageHandler, message: Message): unknown => {
     const { callHandler, handlerScope } = this.#context.environment
-    if (this.scopedTopics.size === 0 || !this.scopedTopics.has(message.topic) || handlerScope === undefined)
-      return callHandler(handler, message)
+    if (handlerScope === undefined) return callHandler(handler, message)
     return handlerScope.run(message.topic, callHandler.bind(undefined, handler, message))
   }
 
@@ -109,7 +111,7 @@ export class RunningCalls {
     // A handler that has closed its own subscription has no load.
     const sample = subscriber.load?.sample ?? new CallSample()
     this.#budget.pacing.onStarted(sample, startedAt)
-    const runningAtStart = sample.running
+    const runningAtStart = sample.blocks.onStarted()
     this.#budget.watch(startedAt)
     try {
       const value = await promise
@@ -120,10 +122,9 @@ export class RunningCalls {
     }
     const now = this.#context.environment.now()
     this.#budget.pacing.onFinished(sample, call, now)
+    const block = sample.blocks.onFinished()
     if (subscriber.concurrency === Number.POSITIVE_INFINITY) {
-      const overload =
-        sample.queue.onFinished(call, runningAtStart, now - startedAt, now) ??
-        this.#budget.pacing.blocks.overloadOf(sample)
+      const overload = subscriber.load?.queue.onFinished(call, runningAtStart, now - startedAt, now) ?? block
       if (overload !== undefined) this.#warnings.report(call.frame.topic, overload)
     }
     this.#countRunning(call, -1)

@@ -55,6 +55,14 @@ for (const [name, handlerOf] of Object.entries(WAITS))
     assert.deepEqual(await warningsOf(handlerOf), [])
   })
 
+test('does not warn of a dependency that slows down steadily', async () => {
+  const { world, a, b } = await service()
+  b.subscribe('work', () => b.sleep(300 + world.now / 15))
+  const [outcomes] = await outcomesOf(world, offer(a, { perSecond: 100, seconds: 13 }))
+  assert.ok(resultsOf(outcomes).some((result) => result.startsWith('timeout')))
+  assert.deepEqual(b.overloaded, [])
+})
+
 test('does not warn of a subscription that has `concurrency`', async () => {
   assert.deepEqual(await warningsOf(pooled, 500), [])
 })

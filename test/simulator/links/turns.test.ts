@@ -255,28 +255,52 @@ test('bounds a turn of expensive handlers although the thread is busy by itself'
   assert.ok(goodput(outcomes, 1_000, 3_000) >= CAPACITY / 2)
 })
 
-/** The process stands still for 1.3 s, in the middle of a steady load. */
-const pauseLater = (b: LinkProcess): void => void b.sleep(1_500).then(() => b.work(1_300))
-
 /** Clients request one page of 6 ms after another. */
 function servePages(b: LinkProcess, clients: number): void {
   for (const _ of numbers(clients)) keepBusy(b, () => [6, 1])
 }
 
-for (const [name, waitMs, timeout, application] of [
-  ['20 HTTP clients', 200, 2_500, (b) => servePages(b, 20)],
-  ['60 HTTP clients', 200, 3_200, (b) => servePages(b, 60)],
-  ['tasks of 100 ms', 200, 2_500, (b) => keepBusy(b, () => [100, 10])],
-] satisfies [string, number, number, (b: LinkProcess) => void][])
-  test(`answers all calls that wait ${waitMs} ms although the process pauses, beside ${name}`, async () => {
+for (const [name, waitMs, pauseMs, timeout, application] of [
+  ['20 HTTP clients', 200, 1_300, 2_500, (b) => servePages(b, 20)],
+  ['60 HTTP clients', 200, 1_300, 3_200, (b) => servePages(b, 60)],
+  ['tasks of 100 ms', 200, 1_300, 2_500, (b) => keepBusy(b, () => [100, 10])],
+  // These leave little time to spare.
+  ['20 HTTP clients', 200, 1_600, 2_300, (b) => servePages(b, 20)],
+  ['20 HTTP clients', 10, 3_000, 3_600, (b) => servePages(b, 20)],
+] satisfies [string, number, number, number, (b: LinkProcess) => void][])
+  test(`answers all calls that wait ${waitMs} ms although the process pauses for ${pauseMs} ms, beside ${name}`, async () => {
     const { world, a, b } = await service()
     b.subscribe('work', () => b.sleep(waitMs))
     application(b)
-    pauseLater(b)
+    void b.sleep(1_500).then(() => b.work(pauseMs))
     const [outcomes] = await outcomesOf(world, offer(a, { perSecond: 500, seconds: 4, timeout }))
     assert.deepEqual(resultsOf(outcomes), ['ok'])
     assert.deepEqual(b.overloaded, [])
   })
+
+test('answers every request from a second after a sudden overload of ten times the capacity', async () => {
+  const { world, a, b } = await service()
+  const query = batched(b)
+  b.subscribe('work', () => query().then(() => b.work(10)))
+  const [, later] = await outcomesOf(
+    world,
+    offer(a, { perSecond: 1_000, seconds: 1.5 }),
+    world.sleep(2_500).then(() => offer(a, { perSecond: 80, seconds: 2 })),
+  )
+  assert.deepEqual(resultsOf(later), ['ok'])
+})
+
+test('warns of a handler that blocks after slow I/O whose responses arrive together', async () => {
+  const { world, a, b } = await service()
+  const query = batched(b)
+  b.subscribe('work', async () => {
+    await b.sleep(200)
+    await query()
+    b.work(8)
+  })
+  await outcomesOf(world, offer(a, { perSecond: 250, seconds: 6 }))
+  assert.deepEqual(b.overloaded, ['work: blocking'])
+})
 
 for (const [concurrency, expected] of [
   [undefined, ['work: blocking']],

@@ -41,10 +41,7 @@ for (const [name, turn] of Object.entries({
   'no turn at all': {},
   'a short turn of visible work': { calls: 20, eachMs: 2 },
   'a long turn with too few calls': { calls: 3, eachMs: 100 },
-  'a long task of the application': { calls: 500, eachMs: 0.01, otherMs: 900 },
-  'visible work that fills only half of a turn': { calls: 50, eachMs: 2, otherMs: 100 },
   'late requests in a short turn': { calls: 20, otherMs: 40, timeoutMs: 30 },
-  'requests that slow I/O has made late': { calls: 100, otherMs: 200, timeoutMs: 1_000, waitedMs: 1_500 },
   'a blocked thread with few calls': { calls: 31, otherMs: 5_000 },
 }))
   test(`lets every call start after ${name}`, () => {
@@ -53,11 +50,43 @@ for (const [name, turn] of Object.entries({
     assert.equal(loop.starts(), UNLIMITED)
   })
 
+for (const [name, turn] of Object.entries({
+  'a long task of the application': { calls: 500, eachMs: 0.01, otherMs: 900 },
+  'visible work that fills only half of a turn': { calls: 50, eachMs: 2, otherMs: 100 },
+  'requests that slow I/O has made late': { calls: 100, otherMs: 200, timeoutMs: 1_000, waitedMs: 1_500 },
+})) {
+  test(`lets every call start after ${name}, unless that turn was sudden`, () => {
+    const loop = new Loop()
+    loop.turn({ otherMs: turn.otherMs })
+    loop.turn(turn)
+    assert.equal(loop.starts(), UNLIMITED)
+  })
+  test(`limits the starts for only 150 ms after a sudden turn with ${name}`, () => {
+    const loop = new Loop()
+    loop.turn(turn)
+    assert.ok(loop.starts() < UNLIMITED)
+    loop.idle(150)
+    assert.equal(loop.starts(), UNLIMITED)
+  })
+}
+
+for (const [name, otherMs, isPaced] of [
+  ['suspects handlers if another long turn follows', 350, true],
+  ['lets every call start if a usual turn follows', 150, false],
+] as const)
+  test(`${name} a turn of a second`, () => {
+    const loop = new Loop()
+    loop.turn({ calls: 500, otherMs: 1_000 })
+    loop.turn({ calls: 167, otherMs })
+    const starts = loop.starts()
+    assert.ok(isPaced ? starts < 40 : starts === UNLIMITED, `${starts} starts`)
+  })
+
 for (const [name, turn, expected] of [
   ['visible work of 2 ms for each call', { calls: 200, eachMs: 2 }, 39],
   ['visible work of 20 ms for each call', { calls: 20, eachMs: 20 }, 7],
   ['a turn that has made requests late', { calls: 100, otherMs: 200, timeoutMs: 150 }, 36],
-  ['a turn of a second', { calls: 500, otherMs: 1_000 }, 36],
+  ['a single turn of a second', { calls: 500, otherMs: 1_000 }, 167],
 ] as const)
   test(`lets ${expected} calls start after ${name}`, () => {
     const loop = new Loop()
