@@ -67,7 +67,8 @@ export async function compare(row: Row, options: CompareOptions): Promise<Judged
     }
     const judged = judge()
     const isDoubtful = judged.some(
-      ({ verdict, tolerance }) => verdict === 'worse' && tolerance.minShare !== undefined,
+      ({ verdict, tolerance }) =>
+        verdict === 'worse' && (tolerance.minShare !== undefined || tolerance.isAbsolute),
     )
     if (!isDoubtful || count >= row.maxHistories) return judged
   }
@@ -81,7 +82,9 @@ export function tableOf(lines: readonly Judged[]): string {
     histories: line.build.length,
     'this build': show(line.build),
     ...Object.fromEntries(releases.map((release) => [release, show(line.releases.get(release) ?? [])])),
-    tolerance: `× ${line.tolerance.factor} + ${line.tolerance.margin}`,
+    tolerance: line.tolerance.isAbsolute
+      ? `at most ${line.tolerance.margin}`
+      : `× ${line.tolerance.factor} + ${line.tolerance.margin}`,
     verdict: line.verdict === 'worse' ? 'WORSE' : line.verdict,
   }))
   return showTable({ title: 'Means of the histories', rows, note: '' })

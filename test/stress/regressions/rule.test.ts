@@ -57,3 +57,11 @@ test('no margin excuses a loss where a release has none', () => {
   assert.equal(judge(losses, [[1], [0], [5]]), 'worse')
   assert.equal(judge(losses, [[3], [2], [5]]), 'met')
 })
+
+test('judges an absolute aim by the mean of this build alone', () => {
+  const tolerance = { factor: 0, margin: 1_000, isAbsolute: true } as const
+  const verdicts = [[900, 1_100], [1_001], [undefined]].map((build) =>
+    verdictOf({ row: 'row', figure: 'figure', tolerance, build, releases: new Map() }, []),
+  )
+  assert.deepEqual(verdicts, ['met', 'worse', 'undecided'])
+})

@@ -6,6 +6,8 @@ export interface Tolerance {
   readonly factor: number
   readonly margin: number
   readonly isHigherBetter?: true
+  /** For an aim that no release sets: the mean of this build may not exceed the margin. */
+  readonly isAbsolute?: true
   /** The margin does not apply where a release has the value 0. */
   readonly keepsZero?: true
   /**
@@ -39,6 +41,11 @@ export type Verdict = 'met' | 'accepted' | 'worse' | 'undecided'
 
 export function verdictOf(measurement: Measurement, accepted: readonly AcceptedDifference[]): Verdict {
   const { row, figure, tolerance, build, releases } = measurement
+  if (tolerance.isAbsolute) {
+    const mean = meanOf(build)
+    if (Number.isNaN(mean)) return 'undecided'
+    return mean <= tolerance.margin ? 'met' : 'worse'
+  }
   const compared = [...releases]
     .map(([release, series]) => ({ release, pairs: pairsOf(build, series) }))
     .filter(({ pairs }) => pairs.length > 0)

@@ -1,4 +1,4 @@
-/** The responder or the caller of one build. It uses only the public API of 0.5.0, and judges nothing. */
+/** The responder or the caller of one build. It judges nothing, and needs only the public API of 0.5.0. */
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
@@ -21,7 +21,7 @@ export interface Addresses {
 let cluster: Folkmoot.Cluster
 let backend: Backend | undefined
 let stopped = new AbortController()
-const observed = { pages: 0, tasks: 0, longestTurnMs: 0 }
+const observed = { pages: 0, tasks: 0, longestTurnMs: 0, hasWarned: false }
 
 async function repeat(
   { workMs, pauseMs, isIrregular }: NonNullable<Workload['task']>,
@@ -48,7 +48,10 @@ const controls = {
   async start(library: string, options: Folkmoot.ClusterOptions): Promise<number> {
     const { Cluster }: typeof Folkmoot = await import(library)
     stopped = new AbortController()
-    const logger = { ...SILENT_LOGGER, error: console.error }
+    const warn = (line: string): void => {
+      observed.hasWarned ||= line.includes('is overloaded')
+    }
+    const logger = { ...SILENT_LOGGER, warn, error: console.error }
     cluster = await Cluster.create({ ...options, bind: '127.0.0.1:0', logger })
     // Calls that outlast a workload fail when its database is closed.
     cluster.on('handler-failed', () => undefined)
@@ -63,7 +66,11 @@ const controls = {
   },
 
   /** Starts the handlers and the responder's own work. Returns the port of its HTTP server. */
-  async serve(key: HistoryKey, { queryPort, databaseUrl }: Addresses): Promise<number> {
+  async serve(
+    key: HistoryKey,
+    { queryPort, databaseUrl }: Addresses,
+    concurrency: number | undefined,
+  ): Promise<number> {
     const { loads, handler, http, task } = workloadOf(key)
     const own = new Backend(queryPort, new Draws(key.seed, key.index))
     backend = own
@@ -74,7 +81,11 @@ const controls = {
       return result instanceof Promise ? result.then(() => message.text()) : message.text()
     }
     const topics = Math.max(...loads.map(({ firstTopic, topics }) => firstTopic + topics))
-    for (let i = 0; i < topics; i++) cluster.subscribe(`work-${i}`, respond)
+    for (let i = 0; i < topics; i++) {
+      // A further topic has a handler that only waits, which gets no limit.
+      if (concurrency === undefined || i >= loads[0].topics) cluster.subscribe(`work-${i}`, respond)
+      else cluster.subscribe(`work-${i}`, respond, { concurrency })
+    }
     if (task !== undefined) void repeat(task, own)
     const server = createServer((_, response) => {
       own.block(http?.pageMs ?? 0)
@@ -92,13 +103,13 @@ const controls = {
     const { pause } = workload
     if (pause !== undefined) setTimeout(() => backend?.block(pause.durationMs), pause.startMs)
     if (backend !== undefined) backend.endsAt = performance.now() + durationOf(workload)
-    Object.assign(observed, { pages: 0, tasks: 0, longestTurnMs: 0 })
+    Object.assign(observed, { pages: 0, tasks: 0, longestTurnMs: 0, hasWarned: false })
     void watchTurns()
   },
 
   /** Sends each request at its time, without waiting for earlier responses. */
   async send(key: HistoryKey) {
-    const result = { sent: 0, answered: 0, slowestMs: 0 }
+    const result = { sent: 0, answered: 0, slowestMs: 0, hasFailures: false, timedOut: 0 }
     const request = async ({ firstTopic, topics, value, timeoutMs, isJudged }: Load, number: number) => {
       const [topic, text, sentAt] = [
         `work-${firstTopic + (number % topics)}`,
@@ -107,7 +118,11 @@ const controls = {
       ]
       const reply = await cluster
         .request('responder', topic, text, { timeout: timeoutMs })
-        .catch(() => undefined)
+        .catch((error: unknown) => {
+          result.hasFailures = true
+          if (isJudged && Object(error).reason === 'timeout') result.timedOut++
+          return undefined
+        })
       if (!isJudged) return
       result.sent++
       if (reply?.text() !== text) return

@@ -18,16 +18,23 @@ const OPTIONS = { ...LOAD_TOLERANT, threads: 'none' } as const
 
 export interface Result extends Outcome {
   readonly longestTurnMs: number
+  readonly timedOut: number
+  /** Whether any request has failed, including those that are not judged. */
+  readonly hasFailures: boolean
+  /** Whether the responder has warned of an overloaded topic. */
+  readonly hasWarned: boolean
 }
 
 export class Contestant {
   readonly #library: string
+  readonly #isRelease: boolean
   readonly #responder: Program<Controls>
   readonly #caller: Program<Controls>
   #stopBrowsing = (): void => undefined
 
   private constructor(build: Build, [responder, caller]: readonly Program<Controls>[]) {
     this.#library = specifierOf(build, 'index')
+    this.#isRelease = build.release !== undefined
     this.#responder = responder
     this.#caller = caller
   }
@@ -39,14 +46,22 @@ export class Contestant {
     return contestant
   }
 
-  /** Starts new members, which have learned nothing from earlier workloads, and the responder's own work. */
-  async prepare(key: HistoryKey, addresses: Addresses): Promise<void> {
+  /**
+   * Starts new members, which have learned nothing from earlier workloads, and the responder's own work.
+   * A release ignores `concurrency`.
+   */
+  async prepare(key: HistoryKey, addresses: Addresses, concurrency: number | undefined): Promise<void> {
     const [port] = await Promise.all([
       this.#responder.calls.call('start', this.#library, { ...OPTIONS, nodeName: 'responder' }),
       this.#caller.calls.call('start', this.#library, { ...OPTIONS, nodeName: 'caller' }),
     ])
     await this.#caller.calls.call('connect', port)
-    const httpPort = await this.#responder.calls.call('serve', key, addresses)
+    const httpPort = await this.#responder.calls.call(
+      'serve',
+      key,
+      addresses,
+      this.#isRelease ? undefined : concurrency,
+    )
     const { http } = workloadOf(key)
     if (http !== undefined) await this.#browse(httpPort, http)
   }
@@ -60,18 +75,19 @@ export class Contestant {
     samples.push(this.#cpuWait())
     // A workload that ends early may have fallen between two pages or tasks.
     const observe = async () => {
-      const { pages, tasks, longestTurnMs } = await this.#responder.calls.call('observe')
+      const { pages, tasks, ...observed } = await this.#responder.calls.call('observe')
       return (
         (workload.http === undefined || pages > 0) &&
         (workload.task === undefined || tasks > 0) &&
-        longestTurnMs
+        observed.longestTurnMs > 0 &&
+        observed
       )
     }
-    const longestTurnMs = await eventually('the responder does its own work', observe, {
+    const observed = await eventually('the responder does its own work', observe, {
       within: PATIENCE_MS,
     })
     this.#stopBrowsing()
-    return { ...result, longestTurnMs, starvedMs: longestWait(samples, timeoutOf(workload)) }
+    return { ...result, ...observed, starvedMs: longestWait(samples, timeoutOf(workload)) }
   }
 
   async finish(): Promise<void> {

@@ -9,14 +9,26 @@ import type { Figures, HistoryKey, Row } from '../compare.ts'
 import { serveQueries } from './backend.ts'
 import { Contestant, type Result } from './contestant.ts'
 import { verdictOf } from './starvation.ts'
-import { EXCESSIVE, FITTING, timeoutOf, type Workload, workloadOf } from './workloads.ts'
+import { EXCESSIVE, FITTING, GUIDE_CONCURRENCY, timeoutOf, type Workload, workloadOf } from './workloads.ts'
 
 /** If a build waits for a core for more than this share of a timeout, its figures describe the machine. */
 const MAX_STARVED_SHARE = 0.6
 
+/** A longer turn makes health checks fail. */
+const MAX_HARMLESS_TURN_MS = 1_000
+
 const TOLERANCES = {
   'answers in time': { factor: 1.18, margin: 10, isHigherBetter: true, minShare: 0.75 },
   'longest turn in ms': { factor: 1.5, margin: 250, minShare: 0.75 },
+  'needless warnings': { factor: 0, margin: 0, isAbsolute: true },
+} as const
+/** A workload lasts only seconds, and can end before other causes of its collapse are ruled out. */
+const WARNING_TOLERANCES = {
+  'collapses without a warning': { factor: 0, margin: 0.5, isAbsolute: true },
+} as const
+const CONCURRENCY_TOLERANCES = {
+  'answers in time': TOLERANCES['answers in time'],
+  'longest turn in ms': { factor: 0, margin: MAX_HARMLESS_TURN_MS, isAbsolute: true },
 } as const
 /** Failed requests of a workload that another build answers completely. */
 export const NEEDLESS_FAILURES = 'needless failures'
@@ -31,13 +43,17 @@ export function overloadRows(scope: Scope): Row[] {
     await playTogether([contestant], { row: 'warm-up', seed: 0, index: 0 })
     return contestant
   }
-  const play: Row['play'] = async (builds, key) => {
+  const play = async (
+    builds: readonly Build[],
+    key: HistoryKey,
+    concurrency?: number,
+  ): ReturnType<Row['play']> => {
     const workload = workloadOf(key)
     const all = await Promise.all(builds.map(contestantOf))
     const results: Result[] = []
     // Handlers that really compute would compete for the cores.
     for (const group of workload.database === undefined ? [all] : all.map((one) => [one]))
-      results.push(...(await playTogether(group, key)))
+      results.push(...(await playTogether(group, key, concurrency)))
     const drawn = key.row.endsWith('random')
       ? `${inspect(workload, { depth: 3, compact: true, breakLength: Number.POSITIVE_INFINITY })}, `
       : ''
@@ -53,31 +69,51 @@ export function overloadRows(scope: Scope): Row[] {
     releases: ['0.5.0', ...CONTROLS],
     tolerances: { [NEEDLESS_FAILURES]: { factor: 1.25, margin: 10, keepsZero: true }, ...TOLERANCES },
   }
+  const rowOf = (name: string, kind: Omit<Row, 'name'>): Row => ({
+    ...kind,
+    name: `overload/${name}`,
+    tolerances: name in GUIDE_CONCURRENCY ? { ...kind.tolerances, ...WARNING_TOLERANCES } : kind.tolerances,
+  })
   return [
-    ...Object.keys(FITTING).map((name) => ({ ...fitting, name: `overload/${name}` })),
-    ...Object.keys(EXCESSIVE).map((name) => ({ ...excessive, name: `overload/${name}` })),
+    ...Object.keys(FITTING).map((name) => rowOf(name, fitting)),
+    ...Object.keys(EXCESSIVE).map((name) => rowOf(name, excessive)),
+    ...Object.entries(GUIDE_CONCURRENCY).map(
+      ([name, concurrency]): Row => ({
+        ...excessive,
+        name: `overload/concurrency/${name}`,
+        tolerances: CONCURRENCY_TOLERANCES,
+        play: (builds, key) => play(builds, key, concurrency),
+      }),
+    ),
     { ...fitting, name: 'overload/random', histories: 8 },
   ]
 }
 
 function figuresOf(result: Result, all: readonly Result[], timeoutMs: number): Figures {
-  const { sent, answered, longestTurnMs, starvedMs } = result
+  const { sent, answered, timedOut, hasFailures, hasWarned, longestTurnMs, starvedMs } = result
+  const isHarmless = !hasFailures && longestTurnMs < MAX_HARMLESS_TURN_MS
   const verdict = verdictOf(result, all, timeoutMs)
   const hadCore = starvedMs < MAX_STARVED_SHARE * timeoutMs
   return {
     [NEEDLESS_FAILURES]: verdict === 'met' || verdict === 'lost' ? sent - answered : undefined,
     'answers in time': hadCore ? answered : undefined,
     'longest turn in ms': hadCore ? longestTurnMs : undefined,
+    'needless warnings': hadCore ? Number(hasWarned && isHarmless) : undefined,
+    'collapses without a warning': hadCore ? Number(timedOut > answered && !hasWarned) : undefined,
   }
 }
 
-function playTogether(contestants: readonly Contestant[], key: HistoryKey): Promise<Result[]> {
+function playTogether(
+  contestants: readonly Contestant[],
+  key: HistoryKey,
+  concurrency?: number,
+): Promise<Result[]> {
   return inScope(async (scope) => {
     const addresses = {
       queryPort: await serveQueries(scope),
       databaseUrl: await startDatabase(scope, workloadOf(key)),
     }
-    await Promise.all(contestants.map((one) => one.prepare(key, addresses)))
+    await Promise.all(contestants.map((one) => one.prepare(key, addresses, concurrency)))
     const results = await Promise.all(contestants.map((one) => one.play(key)))
     await Promise.all(contestants.map((one) => one.finish()))
     return results

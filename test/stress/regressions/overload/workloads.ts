@@ -233,6 +233,27 @@ export const EXCESSIVE: Readonly<Record<string, Workload>> = {
   },
 }
 
+/** The `concurrency` that the guide gives each overloaded asynchronous handler. */
+export const GUIDE_CONCURRENCY: Readonly<Record<string, number>> = {
+  'a/cheap-beside-2x': 32,
+  'a/after-2x': 32,
+  'a/between-2x': 32,
+  'a/uneven-10x': 32,
+  'a/io200-after-2x': 100,
+  'a/driver-2x': 32,
+  'a/pool4-2x': 4,
+  'a/redis-render': 32,
+  'b/recovery-0.8x': 32,
+  'b/after-2x-tasks': 32,
+  'b/heavy-10x': 11,
+  'b/turns-costly': 32,
+  'b/topics50-2x': 1,
+  'b/callback-2x': 32,
+  'b/postgres-render': 10,
+  'c/cache-hits-2x': 32,
+  'c/two-callbacks-2x': 32,
+}
+
 /** It is not judged. It has the code of each process compiled before the first workload that is. */
 const WARM_UP: Workload = {
   loads: [burst(2_000, { timeoutMs: 20_000 })],
@@ -269,7 +290,7 @@ function drawWorkload(draws: Draws): Workload & { ioMs: number; computeMs: numbe
 
 /** A handler cannot be sent to another process, so each process looks up the workload. */
 export function workloadOf({ row, seed, index }: HistoryKey): Workload {
-  const name = row.replace('overload/', '')
+  const name = row.replace(/^overload\/(concurrency\/)?/, '')
   if (name === 'warm-up') return WARM_UP
   return name === 'random' ? drawWorkload(new Draws(seed, index)) : (FITTING[name] ?? EXCESSIVE[name])
 }
