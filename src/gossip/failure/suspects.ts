@@ -456,9 +456,10 @@ export class Suspects implements TimedPart {
     }
   }
 
-  /** An accuser asks while its suspicion is unconfirmed, and any other member during its final check. */
+  /** A member asks about a lone suspicion while it is unconfirmed, and about another's during the final check. */
   #hasAskedAbout(row: number): boolean {
     const { suspicions } = this.#membership
+    if (suspicions.hasEndedElsewhere(row) && !suspicions.isConfirmed(row)) return true
     return suspicions.isAccuser(row, this.#context.self.key)
       ? !suspicions.isConfirmed(row)
       : this.#find(row)?.finalCheck?.state === 'unanswered'

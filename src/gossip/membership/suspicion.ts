@@ -19,6 +19,8 @@ interface Suspicion {
   readonly from: Set<string>
   /** Its longest duration after it has timed out at another member, and otherwise `Infinity`. */
   limitMs: number
+  /** Set if a peer's state no longer has the suspect, so that this node has probably missed its end. */
+  hasEndedElsewhere?: boolean
 }
 
 /** The final check begins this many probe intervals before the end, but not in the first half. */
@@ -61,13 +63,26 @@ export class SuspicionTimers {
     return oldest.startedAt
   }
 
-  /** The suspects of this accuser or of none that still lack confirmations after `ms`, the oldest first. */
+  /**
+   * The suspects that still lack confirmations after `ms`, the oldest first: those of this accuser or of
+   * none, and those whose suspicion has ended elsewhere.
+   */
   unconfirmedOf(accuser: string, ms: number, now: number): number[] {
     const rows: number[] = []
-    for (const [row, { startedAt, from }] of this.#byRow)
-      if (now >= startedAt + ms && (from.has(accuser) || from.size === 0) && !this.isConfirmed(row))
-        rows.push(row)
+    for (const [row, { startedAt, from, hasEndedElsewhere }] of this.#byRow) {
+      const isLone = hasEndedElsewhere || from.has(accuser) || from.size === 0
+      if (now >= startedAt + ms && isLone && !this.isConfirmed(row)) rows.push(row)
+    }
     return rows
+  }
+
+  setEndedElsewhere(row: number): void {
+    const suspicion = this.#byRow.get(row)
+    if (suspicion !== undefined) suspicion.hasEndedElsewhere = true
+  }
+
+  hasEndedElsewhere(row: number): boolean {
+    return this.#byRow.get(row)?.hasEndedElsewhere === true
   }
 
   isRunning(row: number): boolean {

@@ -19,12 +19,13 @@ import { Throttle } from '../../util/rate-limits.ts'
 import { formatAddress, formatIp } from '../../wire/address.ts'
 import type { GossipContext } from '../context.ts'
 import type { RecentTags } from '../membership/recent-tags.ts'
+import type { SuspicionTimers } from '../membership/suspicion.ts'
 import type { Exchange } from '../streams/exchange.ts'
 import { chooseRows } from '../table/node-list.ts'
 import { NODE_STATE, pushPullPeriod } from '../table/protocol-rules.ts'
 import { ListComparison } from './list-comparison.ts'
 import type { PushPull } from './push-pull.ts'
-import { probeUnlisted } from './unlisted-members.ts'
+import { type OnUnlisted, probeUnlisted } from './unlisted-members.ts'
 
 /** Of `runSoon`. */
 const EXTRA_PUSH_PULLS = 3
@@ -61,12 +62,15 @@ export class AntiEntropy {
   readonly comparison: ListComparison
   readonly #context: GossipContext
   readonly #pushPull: PushPull
+  readonly #suspicions: SuspicionTimers
   /** When the last join or extra push/pull has ended; `Infinity` while such a push/pull runs. */
   #syncedAt = Number.NEGATIVE_INFINITY
   /** The extra push/pulls that follow even if none brings a member. */
   #extras = 0
   /** Whether they must also fetch user events and leave intents, which no digest covers. */
   #needsStates = false
+  /** A random one of the members that have returned. It has the events of the other side. */
+  #returned = { row: -1, count: 0 }
   #retriesLeft = 0
   #extraAt = Number.POSITIVE_INFINITY
   /** Arrivals do not postpone the extra push/pull beyond this time. */
@@ -80,7 +84,13 @@ export class AntiEntropy {
   readonly #failures = new Map<string, Failure>()
   readonly #reports = new Throttle<'tcp'>(REPORT_INTERVAL_MS, 1)
 
-  constructor(context: GossipContext, pushPull: PushPull, recentTags: RecentTags) {
+  constructor(
+    context: GossipContext,
+    pushPull: PushPull,
+    suspicions: SuspicionTimers,
+    recentTags: RecentTags,
+  ) {
+    this.#suspicions = suspicions
     this.#context = context
     this.#pushPull = pushPull
     this.comparison = new ListComparison(context, recentTags, {
@@ -132,8 +142,11 @@ export class AntiEntropy {
   }
 
   /** The member that has just arrived had failed, so a partition may have healed. */
-  onReturn(): void {
-    if (this.#isExtraPlanned) this.#needsStates = true
+  onReturn(row: number): void {
+    if (!this.#isExtraPlanned) return
+    this.#needsStates = true
+    this.#returned.count += 1
+    if (this.#context.random.next() * this.#returned.count < 1) this.#returned.row = row
   }
 
   wake(): void {
@@ -156,14 +169,20 @@ export class AntiEntropy {
     this.#catchUp.at = Number.POSITIVE_INFINITY
     const row = this.#choosePartner(this.#catchUp.row)
     if (row === undefined) return
-    this.#fillGaps(row, () => undefined)
+    this.#fillGaps(
+      row,
+      () => undefined,
+      (rows) => this.comparison.pauseWhileProbing(rows),
+    )
     this.#catchUpTimes.shift()
     this.#catchUpTimes.push(this.#context.clock.now)
   }
 
   /** A push/pull for a node that may have missed departures too. */
-  #fillGaps(row: number, done: (error: string) => void): void {
-    this.#exchangeWith(row, done, (state) => this.#context.tasks.add(probeUnlisted(this.#context, state)))
+  #fillGaps(row: number, done: (error: string) => void, onUnlisted?: OnUnlisted): void {
+    this.#exchangeWith(row, done, (state) =>
+      this.#context.tasks.add(probeUnlisted(this.#context, this.#suspicions, state, onUnlisted)),
+    )
   }
 
   /** Starts a push/pull with the preferred member, or else a random one. Returns whether there is one. */
@@ -264,7 +283,8 @@ export class AntiEntropy {
     this.#extraAt = Number.POSITIVE_INFINITY
     this.#extraLatestAt = Number.POSITIVE_INFINITY
     if (this.#extras > 0) this.#planExtra()
-    const row = this.#choosePartner()
+    const row = this.#choosePartner(this.#returned.row)
+    this.#returned = { row: -1, count: 0 }
     const needsState = this.#needsStates
     this.#needsStates &&= this.#extras > 0
     if (row === undefined) return

@@ -40,6 +40,8 @@ const MAX_PAUSE_PERIODS = 10
 const MAX_BUSY_MS = 2_000
 /** Lists are at rest if none has differed for this many probe intervals. */
 const REST_INTERVALS = 2
+/** A member that is probed ahead of the others is suspected within this many probe intervals. */
+const PROBE_INTERVALS = 3
 const LONG_AGO = Number.NEGATIVE_INFINITY
 
 interface PushPulls {
@@ -73,6 +75,7 @@ export class ListComparison implements TimedPart {
   /** The partner of the last push/pull, whose next digest shows whether that has helped. */
   #partner: { row: number; difference: number; askAt: number } | undefined
   #question: Question | undefined
+  #doubted: { rows: readonly number[]; checkAt: number } | undefined
 
   constructor(context: GossipContext, recentTags: RecentTags, pushPulls: PushPulls) {
     this.#context = context
@@ -118,12 +121,33 @@ export class ListComparison implements TimedPart {
     this.#streak = undefined
   }
 
+  /**
+   * These members may have departed during this node's outage. Until that is decided, it sends no digest,
+   * since a push/pull would make the members that have joined meanwhile list them.
+   */
+  pauseWhileProbing(rows: readonly number[]): void {
+    const { clock, settings, outbox } = this.#context
+    outbox.withholdsDigest = rows.length > 0
+    const checkAt = clock.now + PROBE_INTERVALS * settings.probeInterval
+    this.#doubted = rows.length > 0 ? { rows, checkAt } : undefined
+  }
+
   get wakeAt(): number {
-    return Math.min(this.#partner?.askAt ?? NEVER, this.#question?.endsAt ?? NEVER)
+    return Math.min(
+      this.#partner?.askAt ?? NEVER,
+      this.#question?.endsAt ?? NEVER,
+      this.#doubted?.checkAt ?? NEVER,
+    )
   }
 
   wake(): void {
-    const { now } = this.#context.clock
+    const { members, clock } = this.#context
+    const { now } = clock
+    if (this.#doubted !== undefined && now >= this.#doubted.checkAt) {
+      const { rows } = this.#doubted
+      const isUndecided = rows.some((row) => members.isUsed(row) && members.state[row] === NODE_STATE.suspect)
+      this.pauseWhileProbing(isUndecided ? rows : [])
+    }
     if (this.#question !== undefined && now >= this.#question.endsAt) this.#onQuestionDue(this.#question)
     if (this.#partner === undefined || now < this.#partner.askAt) return
     this.#partner.askAt = NEVER

@@ -6,11 +6,17 @@ import { type SimulatedProcess, simulate } from 'folkmoot/simulator'
 const POLL_INTERVAL_MS = 250
 const MAX_WAIT_MS = 60_000
 
-export async function restingCluster(t: TestContext, nodes: number, options: ClusterOptions = {}) {
+export async function restingCluster(
+  t: TestContext,
+  nodes: number,
+  options: ClusterOptions = {},
+  seed?: number,
+) {
   /** The members that any member has reported as failed. */
   const failed = new Set<string>()
   const sim = await simulate({
     nodes,
+    ...(seed !== undefined && { seed }),
     pool: 'formed',
     options: { compression: false, ...options },
     program(cluster) {
