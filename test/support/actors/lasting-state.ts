@@ -101,6 +101,7 @@ const BY_REASON: Record<string, string[]> = {
     'NameConflicts.#contests',
     'NameConflicts.#moves',
     'NameConflicts.#silences',
+    'RecentTags.#changedAt',
     'Piggyback',
     'Queries.#open',
     'RestartHints',

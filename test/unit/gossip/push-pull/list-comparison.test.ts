@@ -110,7 +110,7 @@ for (const [state, delayMs, repairs] of [
 
 for (const absenceMs of [5_000, 120_000])
   test(`exchanges state without asking for a digest when failed members return after ${absenceMs} ms`, () => {
-    const lone = atRest(8)
+    const lone = atRest(30)
     const rows = [2, 3, 4, 5, 6]
     for (const row of rows) lone.receive(dead(`${row}`, 1, '1'))
     lone.advance(absenceMs)
@@ -118,9 +118,10 @@ for (const absenceMs of [5_000, 120_000])
     for (const row of rows)
       lone.receive(alive({ incarnation: 2, name: `${row}`, port: row, stamp: { ...STAMP, incarnation: 2 } }))
     lone.answerMemberPings(...rows)
-    assert.equal(lone.gossip.context.members.aliveCount, 9)
+    assert.equal(lone.gossip.context.members.aliveCount, 31)
     lone.dialled.length = 0
     lone.advance(800)
     assert.ok(lone.toDetector.every(({ type }) => type !== 'compare-list'))
     assert.equal(lone.dialled.length, 1)
+    assert.ok(rows.includes(lone.dialled[0].port), 'the partner is from the other side')
   })
