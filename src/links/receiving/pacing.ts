@@ -96,6 +96,11 @@ export class Pacing {
   #lastCallAt = 0
   #lastFinishAt = 0
 
+  /** How much later than its handler's end a paced response may leave, since it waits for the end of a turn. */
+  get responseDelayMs(): number {
+    return this.#weight > 0 ? (2 * (LONG_TURN_MS + this.#extraMs)) / WEIGHT.first : 0
+  }
+
   /** Whether the thread was idle although starts are paced, as it is while all running calls wait for slow I/O. */
   get hasIdled(): boolean {
     return this.#weight > 0 && this.#trial === undefined && this.#lastTurnMs < SHORT_TURN_MS

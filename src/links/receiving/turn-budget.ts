@@ -37,7 +37,7 @@ export class TurnBudget {
 
   /** How long a request and its response may wait for the ends of long turns, beyond the handler's own time. */
   get responseDelayMs(): number {
-    return 2 * (this.#sliceMs - TIME_SLICE_MS)
+    return Math.max(2 * (this.#sliceMs - TIME_SLICE_MS), this.pacing.responseDelayMs)
   }
 
   /** Whether a handler may start. */

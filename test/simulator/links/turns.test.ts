@@ -16,6 +16,18 @@ function batched(b: LinkProcess): () => Promise<void> {
   }
 }
 
+/** One read of a socket resumes all calls whose responses have arrived, so their ends hide their work. */
+function pipelined(b: LinkProcess, queryMs: number): () => Promise<void> {
+  const arrived: (() => void)[] = []
+  const read = () => {
+    for (const resume of arrived.splice(0)) resume()
+  }
+  return () =>
+    new Promise((resume) => {
+      void b.host.world.sleep(queryMs).then(() => arrived.push(resume) === 1 && b.soon(read))
+    })
+}
+
 const randomOf = (b: LinkProcess): number => b.host.world.random.below(1_000) / 1_000
 
 type Handler = (b: LinkProcess) => () => Promise<unknown>
@@ -280,8 +292,11 @@ for (const [name, waitMs, pauseMs, timeout, application] of [
 
 test('answers every request from a second after a sudden overload of ten times the capacity', async () => {
   const { world, a, b } = await service()
-  const query = batched(b)
-  b.subscribe('work', () => query().then(() => b.work(10)))
+  const query = pipelined(b, 5)
+  b.subscribe('work', async () => {
+    await query()
+    b.work(10)
+  })
   const [, later] = await outcomesOf(
     world,
     offer(a, { perSecond: 1_000, seconds: 1.5 }),
@@ -292,13 +307,12 @@ test('answers every request from a second after a sudden overload of ten times t
 
 test('warns of a handler that blocks after slow I/O whose responses arrive together', async () => {
   const { world, a, b } = await service()
-  const query = batched(b)
+  const query = pipelined(b, 200)
   b.subscribe('work', async () => {
-    await b.sleep(200)
     await query()
     b.work(8)
   })
-  await outcomesOf(world, offer(a, { perSecond: 250, seconds: 6 }))
+  await outcomesOf(world, offer(a, { perSecond: 250, seconds: 4 }))
   assert.deepEqual(b.overloaded, ['work: blocking'])
 })
 
