@@ -6,17 +6,27 @@ import type { AcceptedDifference } from './rule.ts'
 
 /** In these, many calls of a handler start before the pacing has seen that they compute. */
 const LATE_PACING = [
-  ...[
-    'after-burst',
-    'cheap-beside-2x',
-    'turns-cheap',
-    'between-2x',
-    'uneven-10x',
-    'io200-after-2x',
-    'driver-2x',
-  ],
-  ...['uneven-burst', 'io200-after-burst', 'recovery-0.8x', 'after-2x-tasks', 'heavy-10x', 'turns-costly'],
-  ...['topics50-2x', 'postgres-render', 'costly-then-polls', 'cache-hits-2x'],
+  'cheap-beside-2x',
+  'between-2x',
+  'uneven-10x',
+  'io200-after-2x',
+  'driver-2x',
+  'redis-render',
+  'between-0.8x-pause',
+  'heavy-10x',
+  'turns-costly',
+  'postgres-render',
+]
+/** The same, but these answer as many requests as in 0.6.0. */
+const LONG_FIRST_TURN = [
+  'after-burst',
+  'turns-cheap',
+  'uneven-burst',
+  'io200-after-burst',
+  'recovery-0.8x',
+  'after-2x-tasks',
+  'topics50-2x',
+  'cache-hits-2x',
 ]
 
 export const ACCEPTED_DIFFERENCES: readonly AcceptedDifference[] = [
@@ -67,15 +77,16 @@ export const ACCEPTED_DIFFERENCES: readonly AcceptedDifference[] = [
     rows: new RegExp(`^overload/./(${LATE_PACING.join('|')})$`),
     figures: ['needless failures', 'answers in time', 'longest turn in ms'],
     than: '0.6.0',
-    measured: 'uneven-10x: 183 / 376 / 170 answers, and turns of 1,714 / 380 / 1,693 ms',
+    measured: 'uneven-10x: 336 / 444 / 316 answers, and turns of 846 / 240 / 1,127 ms',
     reason: 'A busy process refuses no request wrongly. The option concurrency is the remedy.',
   },
   {
-    rows: /^overload\/a\/io200-http-pause$/,
-    figures: ['needless failures', 'answers in time'],
-    than: '0.5.0',
-    measured: 'in two runs, 365 and 0 / 1,651 and 1,866 / 413 and 471 failures. 0.5.0 has none',
-    reason: 'An open fault: the pacing recognizes this pause only in some runs.',
+    rows: new RegExp(`^overload/./(${LONG_FIRST_TURN.join('|')})$`),
+    figures: ['longest turn in ms'],
+    than: '0.6.0',
+    measured: 'recovery-0.8x: 862 / 273 / 4,602 ms',
+    reason:
+      'No call waits for an estimate before a turn has been long. The option concurrency is the remedy.',
   },
   {
     rows: /^stores\/etcd\//,
