@@ -16,6 +16,7 @@
  */
 
 import { Throttle } from '../../util/rate-limits.ts'
+import { isLargeCluster } from '../../util/stress.ts'
 import { formatAddress, formatIp } from '../../wire/address.ts'
 import type { GossipContext } from '../context.ts'
 import type { RecentTags } from '../membership/recent-tags.ts'
@@ -25,12 +26,14 @@ import { chooseRows } from '../table/node-list.ts'
 import { NODE_STATE, pushPullPeriod } from '../table/protocol-rules.ts'
 import { ListComparison } from './list-comparison.ts'
 import type { PushPull } from './push-pull.ts'
-import { type OnUnlisted, probeUnlisted } from './unlisted-members.ts'
+import { type OnUnlisted, probeSoon, probeUnlisted } from './unlisted-members.ts'
 
 /** Of `runSoon`. */
 const EXTRA_PUSH_PULLS = 3
 /** After a burst, the first partner may lack the same member as this node. By the second, few have gaps. */
 const MIN_PUSH_PULLS_AFTER_BURST = 2
+/** The most extra push/pulls that a member attracts on average by its return. */
+const EXCHANGES_PER_RETURNED_MEMBER = 8
 /** A busy member may not respond. Further failures are probably due to a firewall. */
 const MAX_EXTRA_RETRIES = 3
 /** The wait before an extra push/pull: the time that gossip takes, and more where states are large. */
@@ -124,6 +127,14 @@ export class AntiEntropy {
   catchUp(row: number): void {
     if (this.#interval === 0) return
     this.#catchUp = { row, at: Math.max(this.#context.clock.now, this.#catchUpTimes[0] + this.#period) }
+  }
+
+  /** The partner of the catch-up may have slept too, or be gone. In a small cluster, all members are in doubt. */
+  onResumed(): void {
+    const { members, self } = this.#context
+    this.catchUp(-1)
+    if (this.#interval === 0 || isLargeCluster(members.aliveCount)) return
+    this.comparison.pauseWhileProbing(probeSoon(this.#context, members.activeRowsExcept(self.row)))
   }
 
   /** This node has joined. Members that do not list it yet send it none of the next joins. */
@@ -283,13 +294,20 @@ export class AntiEntropy {
     this.#extraAt = Number.POSITIVE_INFINITY
     this.#extraLatestAt = Number.POSITIVE_INFINITY
     if (this.#extras > 0) this.#planExtra()
-    const row = this.#choosePartner(this.#returned.row)
-    this.#returned = { row: -1, count: 0 }
+    const row = this.#choosePartner(this.#takeReturned())
     const needsState = this.#needsStates
     this.#needsStates &&= this.#extras > 0
     if (row === undefined) return
     if (needsState) this.#exchangeExtra(row)
     else this.comparison.compareWith(row, () => this.#exchangeExtra(row))
+  }
+
+  /** The row of a member that has returned, or -1. A few of them must not get the exchanges of all others. */
+  #takeReturned(): number {
+    const { members, random } = this.#context
+    const { row, count } = this.#returned
+    this.#returned = { row: -1, count: 0 }
+    return count > 0 && random.next() * members.aliveCount < EXCHANGES_PER_RETURNED_MEMBER * count ? row : -1
   }
 
   #exchangeExtra(row: number): void {

@@ -26,7 +26,7 @@ export function* probeUnlisted(
   state: PeerNodes,
   onUnlisted?: OnUnlisted,
 ): Generator<void, void> {
-  const { members, self, outbox } = context
+  const { members, self } = context
   const reader = new Reader().reset(state.bytes, state.nodesStart)
   const claim = new Claim()
   const listed = new RowSet()
@@ -38,11 +38,14 @@ export function* probeUnlisted(
   }
   const unlisted = members.activeRowsExcept(self.row).filter((row) => !listed.has(row))
   for (const row of unlisted) suspicions.setEndedElsewhere(row)
-  const peers = unlisted
-    .filter((row) => members.state[row] === NODE_STATE.alive)
-    .slice(0, MAX_UNLISTED_MEMBERS)
-    .map((row) => ({ row, instance: members.instance.get(row) }))
-  if (peers.length === 0) return
-  outbox.toDetector({ type: 'probe-soon', peers })
-  onUnlisted?.(peers.map(({ row }) => row))
+  const probed = probeSoon(context, unlisted)
+  if (probed.length > 0) onUnlisted?.(probed)
+}
+
+/** Has the detector ping the members, and probe the silent ones first. Returns the rows that it pings. */
+export function probeSoon({ members, outbox }: GossipContext, rows: readonly number[]): number[] {
+  const alive = rows.filter((row) => members.state[row] === NODE_STATE.alive).slice(0, MAX_UNLISTED_MEMBERS)
+  const peers = alive.map((row) => ({ row, instance: members.instance.get(row) }))
+  if (peers.length > 0) outbox.toDetector({ type: 'probe-soon', peers })
+  return alive
 }

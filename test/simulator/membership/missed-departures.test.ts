@@ -32,27 +32,28 @@ for (const seed of [1, 2, 3, 4])
     assert.ok(ms <= 2_000, `${ms} ms`)
   })
 
-test('rarely makes newcomers list the members that left while it was asleep', async (t) => {
-  const seeds = 24
+test('rarely makes newcomers list the members that left while three others were asleep', async (t) => {
+  const seeds = 16
   let misled = 0
   for (let seed = 1; seed <= seeds; seed++) {
-    const { sim, untilAll } = await restingCluster(t, 6, {}, seed)
-    const [first, sleeper, leaver] = sim.nodes
-    sleeper.pause()
-    sim.partition([sleeper])
+    const { sim, untilAll } = await restingCluster(t, 8, {}, seed)
+    const [first, leaver] = sim.nodes
+    const sleepers = sim.nodes.slice(-3)
+    for (const sleeper of sleepers) sleeper.pause()
+    sim.partition(sleepers)
     await sim.settled(leaver.cluster.leave())
     leaver.kill()
     await sim.advance('70s')
     const [newcomer] = await sim.start(1, { seeds: [first.address] })
     await sim.advance('3s')
     sim.heal()
-    sleeper.resume()
+    for (const sleeper of sleepers) sleeper.resume()
     await sim.advance('10s')
-    assert.ok((await untilAll(lists(6))) <= 10_000)
+    assert.ok((await untilAll(lists(8))) <= 10_000)
     if (newcomer.cluster.member(leaver.name) !== undefined) misled += 1
     await sim.end()
   }
-  // The sleeper's first exchange is with the newcomer one time in five.
+  // An exchange with a random member can still be with the newcomer.
   t.diagnostic(`${misled} of ${seeds}`)
-  assert.ok(misled <= seeds / 3)
+  assert.ok(misled <= seeds / 4)
 })
