@@ -45,6 +45,8 @@ const MAX_POSTPONED_PERIODS = 1 / 3
 const GAP_SIGN_WINDOW_MS = 2_000
 /** Overload looks like a series of outages, and many more push/pulls would make it worse. */
 const MAX_CATCH_UPS_PER_PERIOD = 3
+/** In this many probe intervals, members can have been replaced. A thrashing process has shorter pauses. */
+const LONG_SLEEP_INTERVALS = 20
 /** A member that has died is detected within this many probe intervals. */
 const DETECTION_INTERVALS = 5
 /** The minimum time between two reports, and how long a failed push/pull is remembered. */
@@ -130,9 +132,10 @@ export class AntiEntropy {
   }
 
   /** The partner of the catch-up may have slept too, or be gone. In a small cluster, all members are in doubt. */
-  onResumed(): void {
-    const { members, self } = this.#context
+  onResumed(suspendedMs: number): void {
+    const { members, self, settings } = this.#context
     this.catchUp(-1)
+    if (suspendedMs < LONG_SLEEP_INTERVALS * settings.probeInterval) return
     if (this.#interval === 0 || isLargeCluster(members.aliveCount)) return
     this.comparison.pauseWhileProbing(probeSoon(this.#context, members.activeRowsExcept(self.row)))
   }

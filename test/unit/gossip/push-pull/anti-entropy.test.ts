@@ -64,7 +64,7 @@ test('postpones a fourth catch-up until a period after the first', () => {
   // Begin just after a periodic push/pull, so that the next one comes before the postponed one.
   while (dialsWithin(1_000) === 0);
   const dialsAfterPause = () => {
-    lone.gossip.receive({ type: 'resumed' }, lone.now)
+    lone.gossip.receive({ type: 'resumed', suspendedMs: 5_000 }, lone.now)
     return dialsWithin(1_000)
   }
   assert.deepEqual([1, 2, 3, 4].map(dialsAfterPause), [1, 1, 1, 0])
