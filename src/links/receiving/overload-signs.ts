@@ -30,6 +30,8 @@ const MAX_COST_CHANGE_FACTOR = 1.2
 const STEP_SCORE = { min: -16, plausible: -4, enough: 3 } as const
 /** A turn that is this many times as long as each of the two before it may be a pause. */
 const MAX_TURN_GROWTH_FACTOR = 5
+/** In a surge, both the length of a turn and its calls grow by this factor within two turns. */
+const MIN_SURGE_FACTOR = 5
 /** The pacing has helped if it blames handlers in `turns` turns that are shorter than `maxShare` of the harmful one. */
 const RELIEF = { turns: 2, maxShare: 1 / 2 } as const
 /** Older turns belong to another incident. */
@@ -70,10 +72,11 @@ export class QueueSigns {
 }
 
 /**
- * Finds a handler that blocks the event loop. One harmful turn may have any cause, so one of two signs must confirm it:
+ * Finds a handler that blocks the event loop. One harmful turn may have any cause, so one of three signs must confirm it:
  *
  * - From one long turn to the next, the length rises and falls with the handler's calls. If other work causes
  *   the long turns, the calls pile up one turn later instead.
+ * - Over three turns, length and calls have multiplied, and each finished call has taken the same time.
  * - The pacing makes the turns shorter, and keeps blaming handlers for them.
  */
 export class BlockSigns {
@@ -82,10 +85,10 @@ export class BlockSigns {
   #peak = 0
   #finished = 0
   #last: LongTurn = { turnMs: 0, calls: 0, finished: 0, at: Number.NEGATIVE_INFINITY }
+  #earlier = this.#last
   /** Counts the steps in which length and calls have changed together, less those in which they have not. */
   #score = 0
   #harm: { readonly overload: Overload; readonly at: number } | undefined
-  #earlierTurnMs = 0
   #relievedTurns = 0
   #confirmed: Overload | undefined
 
@@ -109,11 +112,13 @@ export class BlockSigns {
 
   onLongTurn(turnMs: number, { isHarmful, isBlamed }: Verdict, now: number): void {
     const calls = Math.max(1, this.#peak)
-    const last = this.#last
-    const isGradual = turnMs < MAX_TURN_GROWTH_FACTOR * Math.max(last.turnMs, this.#earlierTurnMs)
-    this.#earlierTurnMs = last.turnMs
+    const [earlier, last] = [this.#earlier, this.#last]
+    const isGradual = turnMs < MAX_TURN_GROWTH_FACTOR * Math.max(last.turnMs, earlier.turnMs)
+    this.#earlier = last
     this.#last = { turnMs, calls, finished: this.#finished, at: now }
     if (now - turnMs - last.at > MAX_TURN_AGE_MS) return
+    if (isHarmful && calls >= MANY_CALLS && isSurge(earlier, last, this.#last))
+      this.#confirmed = { kind: 'blocking', calls, elapsedMs: turnMs }
     const step = stepOf(last, this.#last)
     if (step === 'apart') this.#score = Math.max(STEP_SCORE.min, this.#score - 1)
     if (step === 'together') this.#score = Math.min(STEP_SCORE.enough, this.#score + 1)
@@ -154,10 +159,19 @@ function stepOf(a: LongTurn, b: LongTurn): 'together' | 'apart' | 'unclear' {
   const exponent = Math.log(a.turnMs / b.turnMs) / Math.log(a.calls / b.calls)
   if (isNear(exponent, 1, MAX_STEP_MISMATCH_FACTOR)) return 'together'
   // With slow I/O, many running calls only wait, and the finished ones explain the length.
-  if (!isNear(a.turnMs / a.finished, b.turnMs / b.finished, MAX_COST_CHANGE_FACTOR)) return 'apart'
+  if (!haveSameCost(a, b)) return 'apart'
   // Long polls also finish in proportion to the time, but many of them outlast a turn.
   const longer = a.turnMs > b.turnMs ? a : b
   return isNear(longer.finished, longer.calls, MAX_COST_CHANGE_FACTOR) ? 'together' : 'unclear'
+}
+
+function isSurge(first: LongTurn, second: LongTurn, third: LongTurn): boolean {
+  const growth = Math.min(third.turnMs / first.turnMs, third.calls / first.calls)
+  return growth >= MIN_SURGE_FACTOR && haveSameCost(first, second) && haveSameCost(second, third)
+}
+
+function haveSameCost(a: LongTurn, b: LongTurn): boolean {
+  return isNear(a.turnMs / a.finished, b.turnMs / b.finished, MAX_COST_CHANGE_FACTOR)
 }
 
 function isNear(a: number, b: number, factor: number): boolean {

@@ -10,8 +10,8 @@
  * - Harm is already done: requests have finished too late, or another long turn has come with one of a second.
  *   This is only a suspicion, which ends unless the next turns are as long as the estimates predict.
  *
- * A single, sudden turn may be a pause of the process, so it only begins a trial: a limited number of calls
- * start, and the rest follow unless those cause another long turn.
+ * A single, sudden turn of a second may be a pause of the process, so it only begins a trial: a limited number
+ * of calls start, and the rest follow unless those cause another long turn.
  *
  * Each start is then charged the estimate of its subscription. The estimates fade until the next long turn.
  * If calls differ in cost, only a part of their work is visible. That part is too weak a sign to start
@@ -84,7 +84,7 @@ export class Pacing {
   #weight = 0
   /** The turns since handlers were suspected. Undefined if their work is visible, or nothing is paced. */
   #suspicion: { turns: number; shortestMs: number } | undefined
-  #trial: { at: number; readonly minTurnMs: number; readonly followsBlock: boolean } | undefined
+  #trial: { readonly at: number; readonly minTurnMs: number } | undefined
   /** What handlers may do in a turn beyond `LONG_TURN_MS`, because the last turn had other work. */
   #extraMs = 0
   /** When the thread will have done the work that was started, if the estimates are right. */
@@ -194,17 +194,14 @@ export class Pacing {
     const isVisible = visibleMs >= LONG_TURN_MS && (fillsTurn || renewsPacing)
     const isLate = lateCalls >= MIN_CALLS && turnMs >= LONG_TURN_MS
     const isBlocked = turnMs >= HARMFUL_TURN.ms && calls >= HARMFUL_TURN.calls
-    const mayExplainTurn = finished >= Math.max(MIN_CALLS, turnMs / LONG_TURN_MS)
-    const suddenMs = Math.max(LONG_TURN_MS, SUDDEN_TURN.factor * this.#recentTurnMs)
+    const suddenMs = SUDDEN_TURN.factor * this.#recentTurnMs
+    const failsTrial = this.#trial !== undefined && turnMs >= this.#trial.minTurnMs
     if (isVisible && calls >= MIN_CALLS) this.#estimate('visible', now)
     else if (this.#suspicion !== undefined) this.#testSuspicion(this.#suspicion, turnMs, now)
-    else if (isLate || (isBlocked && turnMs < suddenMs)) this.#estimate('suspicion', now)
-    else if (isBlocked || (turnMs >= suddenMs && mayExplainTurn && this.#weight === 0)) {
+    else if (isLate || failsTrial || (isBlocked && turnMs < suddenMs)) this.#estimate('suspicion', now)
+    else if (isBlocked) {
       this.#estimate('trial', now)
-      this.#trial = { at: now, minTurnMs: Math.max(TRIAL.minTurnMs, suddenMs), followsBlock: isBlocked }
-    } else if (this.#trial !== undefined && turnMs >= this.#trial.minTurnMs) {
-      if (this.#trial.followsBlock) this.#estimate('suspicion', now)
-      else this.#trial.at = now
+      this.#trial = { at: now, minTurnMs: Math.max(TRIAL.minTurnMs, suddenMs) }
     }
     const verdict = { isHarmful: isLate || isBlocked, isBlamed: this.#weight === WEIGHT.first }
     if (turnMs >= LONG_TURN_MS)

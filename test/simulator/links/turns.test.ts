@@ -290,19 +290,13 @@ for (const [name, waitMs, pauseMs, timeout, application] of [
     assert.deepEqual(b.overloaded, [])
   })
 
-test('answers every request from a second after a sudden overload of ten times the capacity', async () => {
+test('answers all calls that only wait when the application begins a job in chunks of 300 ms', async () => {
   const { world, a, b } = await service()
-  const query = pipelined(b, 5)
-  b.subscribe('work', async () => {
-    await query()
-    b.work(10)
-  })
-  const [, later] = await outcomesOf(
-    world,
-    offer(a, { perSecond: 1_000, seconds: 1.5 }),
-    world.sleep(2_500).then(() => offer(a, { perSecond: 80, seconds: 2 })),
-  )
-  assert.deepEqual(resultsOf(later), ['ok'])
+  b.subscribe('work', () => b.sleep(20))
+  void b.sleep(500).then(() => keepBusy(b, () => [300, 10]))
+  const [outcomes] = await outcomesOf(world, offer(a, { perSecond: 600, seconds: 3 }))
+  assert.deepEqual(resultsOf(outcomes), ['ok'])
+  assert.deepEqual(b.overloaded, [])
 })
 
 test('warns of a handler that blocks after slow I/O whose responses arrive together', async () => {

@@ -41,45 +41,16 @@ for (const [name, turn] of Object.entries({
   'no turn at all': {},
   'a short turn of visible work': { calls: 20, eachMs: 2 },
   'a long turn with too few calls': { calls: 3, eachMs: 100 },
+  'a long task of the application': { calls: 500, eachMs: 0.01, otherMs: 900 },
+  'visible work that fills only half of a turn': { calls: 50, eachMs: 2, otherMs: 100 },
   'late requests in a short turn': { calls: 20, otherMs: 40, timeoutMs: 30 },
+  'requests that slow I/O has made late': { calls: 100, otherMs: 200, timeoutMs: 1_000, waitedMs: 1_500 },
   'a blocked thread with few calls': { calls: 31, otherMs: 5_000 },
 }))
   test(`lets every call start after ${name}`, () => {
     const loop = new Loop()
     loop.turn(turn)
     assert.equal(loop.starts(), UNLIMITED)
-  })
-
-for (const [name, turn] of Object.entries({
-  'a long task of the application': { calls: 500, eachMs: 0.01, otherMs: 900 },
-  'visible work that fills only half of a turn': { calls: 50, eachMs: 2, otherMs: 100 },
-  'requests that slow I/O has made late': { calls: 100, otherMs: 200, timeoutMs: 1_000, waitedMs: 1_500 },
-})) {
-  test(`lets every call start after ${name}, unless that turn was sudden`, () => {
-    const loop = new Loop()
-    loop.turn({ otherMs: turn.otherMs })
-    loop.turn(turn)
-    assert.equal(loop.starts(), UNLIMITED)
-  })
-  test(`limits the starts for only 150 ms after a sudden turn with ${name}`, () => {
-    const loop = new Loop()
-    loop.turn(turn)
-    assert.ok(loop.starts() < UNLIMITED)
-    loop.idle(150)
-    assert.equal(loop.starts(), UNLIMITED)
-  })
-}
-
-for (const [name, otherMs, isPaced] of [
-  ['suspects handlers if another long turn follows', 350, true],
-  ['lets every call start if a usual turn follows', 150, false],
-] as const)
-  test(`${name} a turn of a second`, () => {
-    const loop = new Loop()
-    loop.turn({ calls: 500, otherMs: 1_000 })
-    loop.turn({ calls: 167, otherMs })
-    const starts = loop.starts()
-    assert.ok(isPaced ? starts < 40 : starts === UNLIMITED, `${starts} starts`)
   })
 
 for (const [name, turn, expected] of [
@@ -179,3 +150,15 @@ test('needs timers only for a second after the last of four running calls has st
   assert.equal(pacing.needsTurns(999), true)
   assert.equal(pacing.needsTurns(1_000), false)
 })
+
+for (const [name, otherMs, isPaced] of [
+  ['suspects handlers if another long turn follows', 350, true],
+  ['lets every call start if a usual turn follows', 150, false],
+] as const)
+  test(`${name} a turn of a second`, () => {
+    const loop = new Loop()
+    loop.turn({ calls: 500, otherMs: 1_000 })
+    loop.turn({ calls: 167, otherMs })
+    const starts = loop.starts()
+    assert.ok(isPaced ? starts < 40 : starts === UNLIMITED, `${starts} starts`)
+  })
