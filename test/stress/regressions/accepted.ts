@@ -77,14 +77,14 @@ export const ACCEPTED_DIFFERENCES: readonly AcceptedDifference[] = [
     rows: new RegExp(`^overload/./(${LATE_PACING.join('|')})$`),
     figures: ['needless failures', 'answers in time', 'longest turn in ms'],
     than: '0.6.0',
-    measured: 'uneven-10x: 336 / 444 / 316 answers, and turns of 846 / 240 / 1,127 ms',
+    measured: 'uneven-10x: 144 / 448 / 164 answers, and turns of 2,601 / 429 / 1,092 ms. Runs differ widely',
     reason: 'A busy process refuses no request wrongly. The option concurrency is the remedy.',
   },
   {
     rows: new RegExp(`^overload/./(${LONG_FIRST_TURN.join('|')})$`),
     figures: ['longest turn in ms'],
     than: '0.6.0',
-    measured: 'recovery-0.8x: 862 / 273 / 4,602 ms',
+    measured: 'uneven-burst: 1,525 / 197 / 1,935 ms',
     reason:
       'No call waits for an estimate before a turn has been long. The option concurrency is the remedy.',
   },
