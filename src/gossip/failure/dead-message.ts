@@ -21,8 +21,8 @@ export interface DeadMessageFacts {
   readonly isNameContested: boolean
   /** The member has had accusers for some time, and has not refuted. */
   readonly isSuspicionEstablished: boolean
-  /** This node has asked others about the member. The message may be a response, whose verdict can be of any age. */
-  readonly hasAsked: boolean
+  /** The message names this node as its accuser, as the response to a request does. Its verdict can be of any age. */
+  readonly isResponse: boolean
   /** The member has not answered the final check of this node. */
   readonly hasFailedFinalCheck: boolean
   /** Only some members run the final check of a suspect in time. */
@@ -45,7 +45,7 @@ export function treatmentOf(facts: DeadMessageFacts): Treatment {
   if (facts.hasFailedFinalCheck) return 'apply'
   // The accuser may have checked another process with this name.
   if (isNewProcess || isNameContested) return 'check'
-  if (facts.hasAsked) return 'check'
+  if (facts.isResponse) return 'check'
   // Members that share checks rely on the accuser's own check.
   return sharesChecks && isAccuserCredible && facts.isSuspicionEstablished ? 'apply' : 'check'
 }

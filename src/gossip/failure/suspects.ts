@@ -449,20 +449,11 @@ export class Suspects implements TimedPart {
       isNewProcess: successors.has(row),
       isNameContested: this.#conflicts.isContested(row),
       isSuspicionEstablished: suspicions.isEstablished(row, clock.now),
-      hasAsked: this.#hasAskedAbout(row),
+      isResponse: accuser === this.#context.self.row,
       hasFailedFinalCheck: clock.now >= checkEndsAt + this.#checkSlackMs,
       sharesChecks: sharesChecks(members.aliveCount),
       isUnderStress: this.#context.stress.isHigh,
     }
-  }
-
-  /** A member asks about a lone suspicion while it is unconfirmed, and about another's during the final check. */
-  #hasAskedAbout(row: number): boolean {
-    const { suspicions } = this.#membership
-    if (suspicions.hasEndedElsewhere(row) && !suspicions.isConfirmed(row)) return true
-    return suspicions.isAccuser(row, this.#context.self.key)
-      ? !suspicions.isConfirmed(row)
-      : this.#find(row)?.finalCheck?.state === 'unanswered'
   }
 
   #endOf(report: DeathReport): number {

@@ -81,10 +81,6 @@ export class SuspicionTimers {
     if (suspicion !== undefined) suspicion.hasEndedElsewhere = true
   }
 
-  hasEndedElsewhere(row: number): boolean {
-    return this.#byRow.get(row)?.hasEndedElsewhere === true
-  }
-
   isRunning(row: number): boolean {
     return this.#byRow.has(row)
   }

@@ -20,7 +20,7 @@ const PLAIN: DeadMessageFacts = {
   hasFailedFinalCheck: false,
   sharesChecks: false,
   isUnderStress: false,
-  hasAsked: false,
+  isResponse: false,
 }
 const STRESSED: Changes = { sharesChecks: true, isUnderStress: true }
 const RELIABLE: Changes = { sharesChecks: true, isAccuserCredible: true, isSuspicionEstablished: true }

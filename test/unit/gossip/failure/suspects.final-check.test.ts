@@ -234,15 +234,23 @@ for (const [when, accusers, extraMs] of [
   ['in its final check', ['a', 'b', 'c'], 2_050],
 ] as const)
   test(`does not fail a healthy member by an outdated response to a request ${when}`, () => {
-    const { lone, watched, unwatched, accuse, timeoutMs } = clusterOf(20)
+    const { lone, unwatched, accuse, timeoutMs } = clusterOf(20)
     accuse(unwatched, [...accusers])
     lone.advance(timeoutMs + extraMs)
     assert.ok(lone.hasGossiped(suspect(`m${unwatched}`, 0, 'self')), 'it has asked')
-    lone.receive(dead(`m${unwatched}`, 1, `m${watched}`))
+    lone.receive(dead(`m${unwatched}`, 1, 'self'))
     lone.answerChecks('alive')
     lone.advance(1_000)
     assert.equal(hasFailed(lone, `m${unwatched}`), false)
   })
+
+test('relies on the verdict of another accuser although it has asked about the suspect', () => {
+  const { lone, watched, unwatched, accuse, timeoutMs } = clusterOf(20)
+  accuse(unwatched, ['self'])
+  lone.advance(timeoutMs)
+  lone.receive(dead(`m${unwatched}`, 1, `m${watched}`))
+  assert.equal(hasFailed(lone, `m${unwatched}`), true)
+})
 
 const returned = [dead('x', 1, 'x'), alive({ incarnation: 2, name: 'x' })]
 for (const [who, messages] of [

@@ -19,11 +19,13 @@ function responses(size: number, comparesLists: boolean, accuser: string): strin
 }
 
 const DEAD = hex(dead('m2', 3, 'self'))
+/** Its own name makes the asker check the member. */
+const DEAD_BY_ASKER = hex(dead('m2', 3, 'asker'))
 
-test('responds that it is dead', () => assert.deepEqual(responses(20, true, 'm3'), [DEAD]))
+test('responds that it is dead', () => assert.deepEqual(responses(20, true, 'm3'), [DEAD_BY_ASKER]))
 
 test('does not respond that it has left, which would not be checked', () =>
-  assert.deepEqual(responses(20, true, 'm2'), [DEAD]))
+  assert.deepEqual(responses(20, true, 'm2'), [DEAD_BY_ASKER]))
 
 test('responds to an older release only where that checks each dead message', () => {
   assert.deepEqual(responses(16, false, 'm3'), [DEAD])
