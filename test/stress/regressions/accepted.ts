@@ -16,6 +16,7 @@ const LATE_PACING = [
   'recovery-0.8x',
   'heavy-10x',
   'turns-costly',
+  'callback-2x',
   'postgres-render',
 ]
 /** The same, but these answer as many requests as in 0.6.0. */

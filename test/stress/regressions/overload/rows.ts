@@ -14,6 +14,9 @@ import { EXCESSIVE, FITTING, GUIDE_CONCURRENCY, timeoutOf, type Workload, worklo
 /** If a build waits for a core for more than this share of a timeout, its figures describe the machine. */
 const MAX_STARVED_SHARE = 0.6
 
+/** The answers of a collapsing workload vary twofold, so four histories can make equal builds look different. */
+const MAX_COLLAPSING_HISTORIES = 16
+
 /** A longer turn makes health checks fail. */
 const MAX_HARMLESS_TURN_MS = 1_000
 
@@ -72,6 +75,7 @@ export function overloadRows(scope: Scope): Row[] {
   const rowOf = (name: string, kind: Omit<Row, 'name'>): Row => ({
     ...kind,
     name: `overload/${name}`,
+    maxHistories: name in GUIDE_CONCURRENCY ? MAX_COLLAPSING_HISTORIES : kind.maxHistories,
     tolerances: name in GUIDE_CONCURRENCY ? { ...kind.tolerances, ...WARNING_TOLERANCES } : kind.tolerances,
   })
   return [
