@@ -14,20 +14,22 @@ async function stalled(features: number, reports: readonly string[]) {
   const releasedAt: number[] = []
   const handler = () => a.publish('out', Buffer.alloc(2 ** 20), 'b').then(() => releasedAt.push(world.now))
   a.subscribe('in', handler, { concurrency: 1 })
-  await inbound.send('message in', 'message in')
-  while (releasedAt.length === 0 && world.now < 30_000) {
+  await inbound.send('message in', 'message in', 'message in')
+  let told = ''
+  while (releasedAt.length < 2 && world.now < 30_000) {
     await run(500)
+    told ||= inbound.take('waiting')
     await b.link.send('throttle out')
   }
-  return { releasedAt: releasedAt[0], told: inbound.take('waiting') }
+  return { releasedAt: releasedAt.slice(0, 2), told }
 }
 
 for (const [receiver, features, reports, releasedAt, told] of [
   ['that is slow', OWN_FEATURES, [], 28_500, 'waiting in #1'],
   ['that waits for a slow one', OWN_FEATURES, ['waiting out #1'], 28_500, 'waiting in #2'],
-  ['in a cycle', OWN_FEATURES, ['waiting out #16'], 1_500, 'waiting in #16'],
-  ['of an older release', OWN_FEATURES & ~FEATURE.waitChains, [], 1_500, 'waiting in #16'],
+  ['in a cycle', OWN_FEATURES, ['waiting out #16'], 3_000, 'waiting in #16'],
+  ['of an older release', OWN_FEATURES & ~FEATURE.waitChains, [], 3_000, 'waiting in #16'],
 ] as const)
-  test(`waits ${releasedAt} ms for a receiver ${receiver}`, async () => {
-    assert.deepEqual(await stalled(features, reports), { releasedAt, told })
+  test(`lets one call pass, and the next at ${releasedAt} ms, for a receiver ${receiver}`, async () => {
+    assert.deepEqual(await stalled(features, reports), { releasedAt: [1_500, releasedAt], told })
   })
