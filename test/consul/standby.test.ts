@@ -81,7 +81,22 @@ describe('a standby beside 10,000 old names', { skip: without('consul') }, () =>
     assert.deepEqual(body, [])
   })
 
-  for (const count of [2, 70]) {
+  test('learns from the listing of a prefix without keys that a lock has changed', async () => {
+    const list = (query: string) =>
+      fetch(`${url}/v1/kv/folkmoot/lead/%2C?keys&${query}`, { headers: { 'x-consul-token': MASTER } })
+    const index = (await list('')).headers.get('x-consul-index')
+    let status: number | undefined
+    const read = list(`index=${index}&wait=10m`).then((response) => {
+      status = response.status
+    })
+    await list(`index=${index}&wait=200ms`)
+    assert.equal(status, undefined)
+    await put('/v1/kv/folkmoot/lead/old-changed', {})
+    await Promise.all([read, eventually('the query returns', () => status !== undefined)])
+    assert.equal(status, 404)
+  })
+
+  for (const count of [2, 70, 140]) {
     /** They have no common prefix. */
     const namesFor = (purpose: string) => Array.from({ length: count }, (_, n) => `${n}-${purpose}-${count}`)
 

@@ -44,3 +44,10 @@ export function pathOfKey(key: string, parameters: readonly string[] = []): stri
   const path = `/v1/kv/${key.split('/').map(encodeURIComponent).join('/')}`
   return parameters.length === 0 ? path : `${path}?${parameters.join('&')}`
 }
+
+export function commonPrefix(one: string, other: string): string {
+  const characters = [...one]
+  while (!other.startsWith(characters.join(''))) characters.pop()
+  // Consul redirects a path that ends in `/.` or `/..`.
+  return characters.join('').replace(/\/\.\.?$/, '/')
+}

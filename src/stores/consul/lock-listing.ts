@@ -7,12 +7,14 @@ import { untilAborted } from '../../cluster/actor-client.ts'
 import { StoreRefused } from '../../errors/stores.ts'
 import { CLOCK } from '../lead/clock.ts'
 import { type AskStore, listAt, TOO_LARGE, textAt } from '../lead/requests.ts'
-import { pathOfKey, queryOf } from './key-reads.ts'
+import { commonPrefix, pathOfKey, queryOf } from './key-reads.ts'
 
 /** A key takes about 200 characters. */
 const MAX_LISTING_CHARS = { base: 16_384, perAwaitedKey: 1_024 }
 /** The time until the next attempt, after a listing was refused or too large. */
 const RETRY_MS = 600_000
+
+type Obstacle = 'too large' | 'refused'
 
 interface Watch {
   readonly prefix: string
@@ -28,13 +30,14 @@ export class LockListing {
   #watch: Watch | undefined
   #waitingCalls = 0
   #retryAt = Number.NEGATIVE_INFINITY
+  #obstacle: Obstacle = 'too large'
 
   constructor(ask: AskStore) {
     this.#ask = ask
   }
 
   /** Resolves when the latest listing shows no session for the key, or when there is no listing. */
-  async whenFree(key: string, signal: AbortSignal): Promise<'free' | 'unlisted'> {
+  async whenFree(key: string, signal: AbortSignal): Promise<'free' | Obstacle> {
     this.#waitingCalls += 1
     try {
       while (CLOCK.now() >= this.#retryAt) {
@@ -43,7 +46,7 @@ export class LockListing {
         watch.query ??= this.#list(watch)
         await untilAborted(watch.query, signal, () => undefined)
       }
-      return 'unlisted'
+      return this.#obstacle
     } finally {
       if (--this.#waitingCalls === 0) {
         this.#watch?.stop.abort()
@@ -74,13 +77,13 @@ export class LockListing {
         isAnswer: ({ status, body, index }) =>
           index > 0 && (status !== 200 || Array.isArray(body) || body === TOO_LARGE),
       })
-      if (body === TOO_LARGE) return this.#suspend()
+      if (body === TOO_LARGE) return this.#suspend('too large')
       const held = listAt(body).filter((entry) => textAt(entry, 'Session') !== '')
       const heldKeys = new Set(held.map((entry) => textAt(entry, 'Key')))
       watch.listing = index === 0 ? undefined : { heldKeys, index }
     } catch (error) {
       // A token can be allowed to read its keys, but not to list their prefix.
-      if (error instanceof StoreRefused) return this.#suspend()
+      if (error instanceof StoreRefused) return this.#suspend('refused')
       // If the watch was replaced, its calls continue with the new one.
       if (!stop.signal.aborted) throw error
     } finally {
@@ -88,14 +91,8 @@ export class LockListing {
     }
   }
 
-  #suspend(): void {
+  #suspend(obstacle: Obstacle): void {
+    this.#obstacle = obstacle
     this.#retryAt = CLOCK.now() + RETRY_MS
   }
-}
-
-function commonPrefix(one: string, other: string): string {
-  const characters = [...one]
-  while (!other.startsWith(characters.join(''))) characters.pop()
-  // Consul redirects a path that ends in `/.` or `/..`.
-  return characters.join('').replace(/\/\.\.?$/, '/')
 }

@@ -2,7 +2,7 @@
 import { untilAborted } from '../../cluster/actor-client.ts'
 import { StoreRefused } from '../../errors/stores.ts'
 import { type AskStore, listAt, valueAt } from '../lead/requests.ts'
-import { QUERY_TIMEOUT_MS } from './key-reads.ts'
+import { commonPrefix, QUERY_TIMEOUT_MS } from './key-reads.ts'
 import { PollTrigger } from './poll-trigger.ts'
 
 /** Consul allows 64 operations in a transaction, and one is the check that always fails. */
@@ -20,6 +20,8 @@ export class LockPoll {
   readonly #ask: AskStore
   /** At most one for each `lead()` call. */
   readonly #waiting = new Set<Waiter>()
+  /** Covers every key that has been awaited since the polling began. */
+  #prefix = ''
   #stop = new AbortController()
   /** Aborts when the wait for a change has to end early. */
   #interrupt = new AbortController()
@@ -33,6 +35,7 @@ export class LockPoll {
     signal.throwIfAborted()
     const waiter: Waiter = { key, session, resolve: () => undefined, reject: () => undefined }
     const released = new Promise<void>((resolve, reject) => Object.assign(waiter, { resolve, reject }))
+    this.#prefix = commonPrefix(this.#waiting.size === 0 ? key : this.#prefix, key)
     if (this.#waiting.size === 0) {
       this.#stop = new AbortController()
       this.#interrupt = new AbortController()
@@ -56,7 +59,7 @@ export class LockPoll {
   async #poll(signal: AbortSignal): Promise<void> {
     const trigger = new PollTrigger(this.#ask, signal)
     while (!signal.aborted) {
-      await trigger.whenDue(this.#interrupt.signal)
+      await trigger.whenDue(this.#prefix, this.#interrupt.signal)
       signal.throwIfAborted()
       this.#interrupt = new AbortController()
       const waiters = [...this.#waiting]

@@ -1,17 +1,17 @@
 /**
- * Decides when locks are polled: after each change of any lock, or by a timer if Consul refuses to
- * report changes. Each release also ends a session, which cuts that timer and the rate limit short.
+ * Decides when locks are polled: after each change below their prefix, or by a timer if Consul refuses
+ * to report changes. Each release also ends a session, which cuts that timer and the rate limit short.
  */
 import { StoreRefused } from '../../errors/stores.ts'
 import { CLOCK } from '../lead/clock.ts'
-import { type AskStore, TOO_LARGE } from '../lead/requests.ts'
+import { type AskStore, listAt, TOO_LARGE } from '../lead/requests.ts'
 import { pathOfKey, QUERY_TIMEOUT_MS, queryOf } from './key-reads.ts'
 
-/** Without its last slash, Consul lists only the folders `lead/` and `lead-writes/`, but watches all their keys. */
-const PREFIX = 'folkmoot/lead'
-/** An application can have its own keys beside those folders. */
+/** Splits a prefix at its last punctuation mark, which is the slash of `folkmoot/lead/` at the earliest. */
+const LAST_FOLDER = /^(.*[a-z0-9])([-_:./])/is
+/** There can be other keys beside a folder. */
 const MAX_RESPONSE_CHARS = 4_096
-/** The locks and writes of all applications trigger polls, so their rate is limited. */
+/** The locks and writes of other applications can trigger polls, so their rate is limited. */
 const MIN_AVERAGE_INTERVAL_MS = 250
 const MAX_BURST_POLLS = 8
 const TIMER_INTERVAL_MS = 500
@@ -22,11 +22,30 @@ const TIMER_INTERVAL_MS = 500
 export const NO_SESSIONS_PATH = '/v1/session/node/~'
 const MIN_SESSION_QUERY_INTERVAL_MS = 50
 
+interface ChangeQuery {
+  readonly path: string
+  readonly parameters: readonly string[]
+  readonly mustBeEmpty: boolean
+}
+
+/** The queries that return after a change below a prefix without listing its keys, the better one first. */
+function changeQueriesOf(prefix: string): ChangeQuery[] {
+  const [, folder = '', separator = ''] = LAST_FOLDER.exec(prefix) ?? []
+  return [
+    // Consul lists a folder as one entry. A token may be allowed to list only the inside of that folder.
+    { path: folder, parameters: ['keys', `separator=${encodeURIComponent(separator)}`], mustBeEmpty: false },
+    // For a prefix without keys, Consul watches the nearest one that has some. It does not document that.
+    { path: `${prefix},`, parameters: ['keys'], mustBeEmpty: true },
+  ]
+}
+
 export class PollTrigger {
   readonly #ask: AskStore
   readonly #stop: AbortSignal
   #index = 0
-  #canQuery = true
+  #prefix = ''
+  /** Those that have not turned out to be unusable. */
+  #queries: ChangeQuery[] = []
   #allowedAt = Number.NEGATIVE_INFINITY
   #sessionsIndex = 0
   #sessionsQuery: Promise<void> | undefined
@@ -37,8 +56,13 @@ export class PollTrigger {
   }
 
   /** `interrupt` counts as a change. */
-  async whenDue(interrupt: AbortSignal): Promise<void> {
-    if (!this.#canQuery) return this.#pause(TIMER_INTERVAL_MS)
+  async whenDue(prefix: string, interrupt: AbortSignal): Promise<void> {
+    if (prefix !== this.#prefix) {
+      this.#prefix = prefix
+      this.#queries = changeQueriesOf(prefix)
+      this.#index = 0
+    }
+    if (this.#queries.length === 0) return this.#pause(TIMER_INTERVAL_MS)
     const now = CLOCK.now()
     const earliest = now - MAX_BURST_POLLS * MIN_AVERAGE_INTERVAL_MS
     this.#allowedAt = Math.min(now, Math.max(this.#allowedAt, earliest)) + MIN_AVERAGE_INTERVAL_MS
@@ -77,23 +101,26 @@ export class PollTrigger {
 
   /** Returns false if the query failed. The next poll then shows whether there is an outage. */
   async #waitForChange(interrupt: AbortSignal): Promise<boolean> {
+    const [change] = this.#queries
     const { parameters, ...query } = queryOf(this.#index)
     const signal = query.waits ? interrupt : this.#stop
     try {
       const { body, index } = await this.#ask({
         ...query,
         method: 'GET',
-        path: pathOfKey(PREFIX, ['keys', 'separator=/', ...parameters]),
+        path: pathOfKey(change.path, [...change.parameters, ...parameters]),
         signal,
         maxChars: () => MAX_RESPONSE_CHARS,
       })
       this.#index = index
+      const hasTooManyKeys = body === TOO_LARGE || (change.mustBeEmpty && listAt(body).length > 0)
       // If a proxy removes the index, no query can block.
-      this.#canQuery = body === undefined || (index > 0 && body !== TOO_LARGE)
-      return this.#canQuery
+      if (body === undefined || (index > 0 && !hasTooManyKeys)) return true
     } catch (error) {
-      if (error instanceof StoreRefused) this.#canQuery = false
-      return signal.aborted
+      if (!(error instanceof StoreRefused)) return signal.aborted
     }
+    this.#queries.shift()
+    this.#index = 0
+    return this.#queries.length > 0 && this.#waitForChange(interrupt)
   }
 }

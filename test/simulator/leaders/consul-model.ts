@@ -93,6 +93,8 @@ export class ConsulModel implements StoreModel {
     const found = [...this.#entries].filter(([name]) =>
       searchParams.has('recurse') || searchParams.has('keys') ? name.startsWith(key) : name === key,
     )
+    const isListingNothing = found.length === 0 && searchParams.has('keys')
+    if (isListingNothing && this.#indexNear(key) <= Number(searchParams.get('index'))) return undefined
     if (found.length === 0) return { status: 404, body: '', index: this.#index }
     const index = Math.max(...found.map(([, entry]) => entry.index))
     if (index === Number(searchParams.get('index'))) return undefined
@@ -109,6 +111,13 @@ export class ConsulModel implements StoreModel {
       ...(session !== '' && { Session: session }),
     }))
     return { status: 200, body, index }
+  }
+
+  /** For a prefix without keys, Consul watches the longest part of it that has some. */
+  #indexNear(prefix: string): number {
+    const near = [...this.#entries].filter(([name]) => name.startsWith(prefix))
+    if (near.length === 0 && prefix !== '') return this.#indexNear(prefix.slice(0, -1))
+    return Math.max(1, ...near.map(([, entry]) => entry.index))
   }
 
   #transact(body: unknown, now: number): StoreAnswer {

@@ -7,7 +7,7 @@ import { answerOf, ModelStore } from '../model-store.ts'
 import { outcomeOf } from '../virtual-time.ts'
 
 /** One session holds the locks `0`, `1` and so on. `wait()` makes another process wait for them. */
-async function setUp(t: TestContext, count: number, oldNames = 0) {
+async function setUp(t: TestContext, count: number, oldNames = 0, prefix = '') {
   const store = new ModelStore(t, 'consul')
   const lockOf = store.connect()
   const Session = await lockOf({ ttl: 3_600_000 }).open()
@@ -20,11 +20,11 @@ async function setUp(t: TestContext, count: number, oldNames = 0) {
     const ask = (path: string) => store.model.answer({ path, timeout: 0 }, store.time.now())
     ask(`/v1/session/destroy/${textAt(ask('/v1/session/create')?.body, 'ID')}`)
   }
-  const names = Array.from({ length: count }, (_, n) => String(n))
+  const names = Array.from({ length: count }, (_, n) => `${prefix}${n}`)
   change('lock', names)
   change(
     'set',
-    Array.from({ length: oldNames }, (_, n) => `old-${n}`),
+    Array.from({ length: oldNames }, (_, n) => `${prefix}old-${n}`),
   )
   const wait = async () => {
     const stop = new AbortController()
@@ -83,19 +83,21 @@ test('gives up the connections of the first four keys while it waits for more', 
 
 for (const cause of ['too large', 'refused'])
   test(`polls further keys if their listing is ${cause}, and the query for changes too`, async (t) => {
-    const { store, time, change, wait } = await setUp(t, 70, cause === 'refused' ? 0 : 2_000)
+    const { store, time, change, wait } = await setUp(t, 130, cause === 'refused' ? 0 : 4_000)
     store.intercept = ({ path }) => {
       if (cause === 'refused')
         return /recurse|keys/.test(path) ? answerOf(403, 'Permission denied') : undefined
       return path.includes('keys') ? answerOf(200, Array(1_000).fill('folkmoot/leader'), 1) : undefined
     }
     const { freed, stop } = await wait()
+    await time.advance(6_000)
+    store.requests.length = 0
     store.responseChars = 0
     await time.advance(2_000)
     assert.ok(store.responseChars < 1_000, `${store.responseChars} characters`)
     assert.deepEqual(
       store.requestsTo(/txn/).map(({ body }) => listAt(body).length),
-      Array(4).fill([64, 4]).flat(),
+      Array(4).fill([64, 64, 5]).flat(),
     )
     change('unlock', [10, 11, 69])
     await time.advance(500)
@@ -217,10 +219,10 @@ for (const [sessions, answerTo, maxPolls] of [
   ['have no index', () => answerOf(200, []), 23],
 ] as const)
   test(`polls at a limited rate if sessions ${sessions}`, async (t) => {
-    const { store, time, wait } = await setUp(t, 6)
+    const { store, time, wait } = await setUp(t, 6, 1_000)
     store.intercept = ({ path }) => {
       if (path.includes('session/node')) return answerTo(store.requests.length)
-      return /recurse|keys/.test(path) ? answerOf(403, 'Permission denied') : undefined
+      return path.includes('keys') ? answerOf(403, 'Permission denied') : undefined
     }
     await wait()
     await time.advance(10_000)
@@ -228,3 +230,37 @@ for (const [sessions, answerTo, maxPolls] of [
     assert.ok(polls >= 19 && polls <= maxPolls, `${polls} polls`)
     assert.ok(time.timerCount < 10, `${time.timerCount} timers`)
   })
+
+for (const [permission, prefix, refused] of [
+  ['may list only the inside of the folder of locks', '', /lead\?/],
+  ['may list only the inside of its own folder', 'shop/', /(lead|shop)\?/],
+  ['may list nothing', '', /recurse|keys/],
+  ['may list everything, and its names have a prefix', 'shop-', /^$/],
+] as const)
+  test(`makes no request for the sessions and locks of others if it ${permission}`, async (t) => {
+    const { store, time, change, endSession, wait } = await setUp(t, 10, 1_000, prefix)
+    store.intercept = ({ path }) => (refused.test(path) ? answerOf(403, 'Permission denied') : undefined)
+    const { freed } = await wait()
+    await time.advance(6_000)
+    store.requests.length = 0
+    for (let n = 0; n < 30; n++) {
+      if (prefix !== '') change('lock', [`other-${n}`])
+      endSession()
+      await time.advance(100)
+    }
+    assert.equal(store.requests.length, 0)
+    change('unlock', [`${prefix}7`])
+    await time.advance(100)
+    assert.deepEqual(freed(), [`${prefix}7`])
+  })
+
+test('polls by its timer if the prefix that should have no keys has one', async (t) => {
+  const { store, time, change, wait } = await setUp(t, 10, 1_000)
+  change('set', [',odd'])
+  store.intercept = ({ path }) => (path.includes('lead?') ? answerOf(403, 'Permission denied') : undefined)
+  const { freed } = await wait()
+  await time.advance(6_000)
+  change('unlock', [7])
+  await time.advance(500)
+  assert.deepEqual(freed(), ['7'])
+})
