@@ -444,7 +444,10 @@ export class Suspects implements TimedPart {
       isUnknownIncarnation: claim.incarnation > members.incarnation.get(row),
       exit: claim.evidenceKind === EVIDENCE.none ? 'none' : hasWitness ? 'witnessed' : 'seen',
       isAccuserCredible:
-        members.state[accuser] === NODE_STATE.alive && hasLinks(members, accuser) && !successors.has(accuser),
+        members.state[accuser] === NODE_STATE.alive &&
+        hasLinks(members, accuser) &&
+        !successors.has(accuser) &&
+        !suspicions.areRefutationsSlow(clock.now),
       isLeaving: members.status[row] === STATUS.leaving,
       isNewProcess: successors.has(row),
       isNameContested: this.#conflicts.isContested(row),

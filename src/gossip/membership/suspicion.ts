@@ -180,6 +180,10 @@ export class SuspicionTimers {
     for (const [other, running] of this.#byRow) this.#plan(other, running)
   }
 
+  areRefutationsSlow(now: number): boolean {
+    return now < this.#postponedUntil
+  }
+
   /** The suspect has responded, so its timer begins anew. */
   renew(row: number, now: number): void {
     const suspicion = this.#byRow.get(row)

@@ -75,7 +75,7 @@ export class ListComparison implements TimedPart {
   /** The partner of the last push/pull, whose next digest shows whether that has helped. */
   #partner: { row: number; difference: number; askAt: number } | undefined
   #question: Question | undefined
-  #doubted: { rows: readonly number[]; checkAt: number } | undefined
+  #doubted: { rows: readonly number[]; checkAt: number; endsAt: number } | undefined
 
   constructor(context: GossipContext, recentTags: RecentTags, pushPulls: PushPulls) {
     this.#context = context
@@ -123,13 +123,14 @@ export class ListComparison implements TimedPart {
 
   /**
    * These members may have departed during this node's outage. Until that is decided, it sends no digest,
-   * since a push/pull would make the members that have joined meanwhile list them.
+   * since a push/pull would make the members that have joined meanwhile list them. The pause ends with
+   * the period at the latest, because a lossy network always has a suspect.
    */
-  pauseWhileProbing(rows: readonly number[]): void {
+  pauseWhileProbing(rows: readonly number[], endsAt = this.#context.clock.now + this.#periodMs): void {
     const { clock, settings, outbox } = this.#context
     outbox.withholdsDigest = rows.length > 0
     const checkAt = clock.now + PROBE_INTERVALS * settings.probeInterval
-    this.#doubted = rows.length > 0 ? { rows, checkAt } : undefined
+    this.#doubted = rows.length > 0 ? { rows, checkAt, endsAt } : undefined
   }
 
   get wakeAt(): number {
@@ -144,9 +145,9 @@ export class ListComparison implements TimedPart {
     const { members, clock } = this.#context
     const { now } = clock
     if (this.#doubted !== undefined && now >= this.#doubted.checkAt) {
-      const { rows } = this.#doubted
+      const { rows, endsAt } = this.#doubted
       const isUndecided = rows.some((row) => members.isUsed(row) && members.state[row] === NODE_STATE.suspect)
-      this.pauseWhileProbing(isUndecided ? rows : [])
+      this.pauseWhileProbing(isUndecided && now < endsAt ? rows : [], endsAt)
     }
     if (this.#question !== undefined && now >= this.#question.endsAt) this.#onQuestionDue(this.#question)
     if (this.#partner === undefined || now < this.#partner.askAt) return

@@ -43,3 +43,16 @@ test('heals after the other half was forgotten, on a fifth of a core', async (t)
   await t.test('without a failure', () => assert.equal(cluster.failures.length, 0))
   await t.test('with at most 20 connections for each', () => assert.ok(connections <= 20 * MEMBERS))
 })
+
+test('a saturated cluster fails no reachable member when it heals in the middle of the detection', () => {
+  const cluster = new CountedCluster(MEMBERS, 2)
+  assert.equal(cluster.split(10_000), Number.POSITIVE_INFINITY)
+  cluster.world.limitCpu(0.15)
+  cluster.world.network.heal()
+  assert.ok(cluster.untilAllList(MEMBERS, 60_000) <= 60_000)
+  const firstHalf = new Set(cluster.nodes.slice(0, MEMBERS / 2).map(({ name }) => name))
+  const wrong = cluster.failures.filter(
+    ({ observer, name }) => firstHalf.has(observer) === firstHalf.has(name),
+  )
+  assert.equal(wrong.length, 0)
+})
