@@ -165,7 +165,7 @@ export class CycleBreaker {
       if (spareBytes > 0) releaseWithLaterCalls(stalledTopic, waiter, spareBytes)
     } else if (stillTicks >= STALL_TICKS && chain.possible >= CYCLE_LENGTH) {
       this.#growPossibleCycle(stalledTopic, waiter, spareBytes)
-    } else if (mayHideCycle(stall, wait)) releaseHiddenCycle(stalledTopic, waiter)
+    } else if (mayHideCycle(stall, wait)) releaseHiddenCycle(stalledTopic, waiter, spareBytes - wait.bytes)
   }
 
   #growPossibleCycle(stalledTopic: string, waiter: Waiter, spareBytes: number): void {
@@ -205,9 +205,8 @@ function mayHideCycle({ topic, ticks }: Stall, { handlerTopic, lane }: Publisher
   return earlierTicks >= -1 && (handlerTopic === topic || earlierTicks <= STALL_TICKS)
 }
 
-function releaseHiddenCycle(stalledTopic: string, waiter: Waiter): void {
-  const { lane, bytes } = waiter.wait
-  const spareBytes = waiter.outbox.spareBytes(CYCLE_QUEUE_SHARE) - bytes
+function releaseHiddenCycle(stalledTopic: string, waiter: Waiter, spareBytes: number): void {
+  const { lane } = waiter.wait
   const isConfirmed = lane.hasMoved && lane.trials >= MIN_TRIALS
   const extraBytes = isConfirmed ? spareBytes : TRIAL_BYTES.at(lane.trials)
   if (spareBytes <= 0 || extraBytes === undefined) return
