@@ -125,3 +125,17 @@ for (const absenceMs of [5_000, 120_000])
     assert.equal(lone.dialled.length, 1)
     assert.ok(rows.includes(lone.dialled[0].port), 'the partner is from the other side')
   })
+
+test('sends its digest again after a period, although a doubted member is suspected again and again', () => {
+  const lone = new LoneGossip({ pushPullInterval: 30_000 })
+  for (const row of [1, 2, 3])
+    lone.receive(alive({ incarnation: 1, name: `${row}`, port: row, stamp: STAMP }))
+  lone.gossip.receive({ type: 'resumed', suspendedMs: 60_000 }, lone.now)
+  const withheld = Array.from({ length: 40 }, (_, second) => {
+    lone.receive(alive({ incarnation: second + 2, name: '2', port: 2, stamp: STAMP }))
+    lone.receive(suspect('2', second + 2, '1'))
+    lone.advance(1_000)
+    return lone.gossip.context.outbox.withholdsDigest
+  })
+  assert.deepEqual([withheld[25], withheld[35]], [true, false])
+})
