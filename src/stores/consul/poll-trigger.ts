@@ -7,8 +7,8 @@ import { CLOCK } from '../lead/clock.ts'
 import { type AskStore, listAt, TOO_LARGE } from '../lead/requests.ts'
 import { pathOfKey, QUERY_TIMEOUT_MS, queryOf } from './key-reads.ts'
 
-/** Splits a prefix at its last punctuation mark, which is the slash of `folkmoot/lead/` at the earliest. */
-const LAST_FOLDER = /^(.*[a-z0-9])([-_:./])/is
+/** Takes the end of a prefix as the separator of a folder. Consul may refuse a path that ends in a dot or a space. */
+const AS_FOLDER = /^(.*[^.\s])(.+)$/su
 /** There can be other keys beside a folder. */
 const MAX_RESPONSE_CHARS = 4_096
 /** The locks and writes of other applications can trigger polls, so their rate is limited. */
@@ -30,13 +30,14 @@ interface ChangeQuery {
 
 /** The queries that return after a change below a prefix without listing its keys, the better one first. */
 function changeQueriesOf(prefix: string): ChangeQuery[] {
-  const [, folder = '', separator = ''] = LAST_FOLDER.exec(prefix) ?? []
-  return [
-    // Consul lists a folder as one entry. A token may be allowed to list only the inside of that folder.
-    { path: folder, parameters: ['keys', `separator=${encodeURIComponent(separator)}`], mustBeEmpty: false },
-    // For a prefix without keys, Consul watches the nearest one that has some. It does not document that.
-    { path: `${prefix},`, parameters: ['keys'], mustBeEmpty: true },
-  ]
+  const [, folder = '', separator = ''] = AS_FOLDER.exec(prefix) ?? []
+  // For a prefix without keys, Consul watches the nearest one that has some. It does not document that.
+  const ofNoKeys = { path: `${prefix},`, parameters: ['keys'], mustBeEmpty: true }
+  // That folder would include all other names.
+  if (folder.endsWith('/')) return [ofNoKeys]
+  // Consul lists a folder as one entry. A token may be allowed to list only the inside of that folder.
+  const parameters = ['keys', `separator=${encodeURIComponent(separator)}`]
+  return [{ path: folder, parameters, mustBeEmpty: false }, ofNoKeys]
 }
 
 export class PollTrigger {

@@ -235,7 +235,9 @@ for (const [permission, prefix, refused] of [
   ['may list only the inside of the folder of locks', '', /lead\?/],
   ['may list only the inside of its own folder', 'shop/', /(lead|shop)\?/],
   ['may list nothing', '', /recurse|keys/],
-  ['may list everything, and its names have a prefix', 'shop-', /^$/],
+  ...['shop-', 'shard', 'my job ', 'café/', '.x', '🌱'].map(
+    (prefix) => [`may list everything, and its names begin with "${prefix}"`, prefix, /^$/] as const,
+  ),
 ] as const)
   test(`makes no request for the sessions and locks of others if it ${permission}`, async (t) => {
     const { store, time, change, endSession, wait } = await setUp(t, 10, 1_000, prefix)
