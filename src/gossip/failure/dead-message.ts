@@ -12,7 +12,7 @@ export interface DeadMessageFacts {
   /**
    * The accuser is a live Folkmoot member that has not just returned. A Serf agent makes no final
    * check, and the verdict of a member that has failed or just returned may date from a partition.
-   * So may any verdict while many suspects refute late, since a short partition fails only some members.
+   * A short partition fails only some members, so a late node trusts none while refutations are slow.
    */
   readonly isAccuserCredible: boolean
   readonly isLeaving: boolean

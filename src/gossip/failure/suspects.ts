@@ -436,7 +436,7 @@ export class Suspects implements TimedPart {
   // Dead messages
 
   #factsOf(row: number, accuser: number, claim: Claim): DeadMessageFacts {
-    const { members, clock } = this.#context
+    const { members, clock, stress } = this.#context
     const { successors, suspicions } = this.#membership
     const hasWitness = claim.witnessEnd > claim.witnessStart
     const checkEndsAt = this.#find(row)?.finalCheck?.minEndsAt ?? NEVER
@@ -447,7 +447,7 @@ export class Suspects implements TimedPart {
         members.state[accuser] === NODE_STATE.alive &&
         hasLinks(members, accuser) &&
         !successors.has(accuser) &&
-        !suspicions.areRefutationsSlow(clock.now),
+        !(stress.isLate && suspicions.areRefutationsSlow(clock.now)),
       isLeaving: members.status[row] === STATUS.leaving,
       isNewProcess: successors.has(row),
       isNameContested: this.#conflicts.isContested(row),
@@ -455,7 +455,7 @@ export class Suspects implements TimedPart {
       isResponse: accuser === this.#context.self.row,
       hasFailedFinalCheck: clock.now >= checkEndsAt + this.#checkSlackMs,
       sharesChecks: sharesChecks(members.aliveCount),
-      isUnderStress: this.#context.stress.isHigh,
+      isUnderStress: stress.isHigh,
     }
   }
 
