@@ -56,25 +56,3 @@ test('a saturated cluster fails no reachable member when it heals in the middle 
   )
   assert.equal(wrong.length, 0)
 })
-
-test('members that return late do not hold up the verdicts about a lost rack', (t) => {
-  const cluster = new CountedCluster(48, 3)
-  const { world, nodes } = cluster
-  const [lost, returning] = [nodes.slice(1, 11), nodes.slice(-4)]
-  const isolate = (node: (typeof nodes)[number]) =>
-    world.split(
-      [node],
-      nodes.filter((other) => other !== node),
-    )
-  const startedAt = world.now
-  for (const [i, waitMs] of [5_000, 2_000, 2_000, 2_000, 15_000].entries()) {
-    world.network.heal()
-    for (const node of [...lost, ...returning.slice(i)]) isolate(node)
-    if (i === 0) for (const node of lost) node.kill()
-    world.run(waitMs)
-  }
-  const reports = cluster.failures.filter(({ name }) => lost.some((node) => node.name === name))
-  const medianMs = reports[(lost.length * (nodes.length - lost.length)) / 2].at - startedAt
-  t.diagnostic(`${medianMs} ms`)
-  assert.ok(medianMs < 15_000)
-})

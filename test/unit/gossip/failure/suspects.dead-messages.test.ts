@@ -139,3 +139,19 @@ for (const [how, before] of [
     lone.receive(...before, earlyDeath())
     assert.deepEqual(lone.events, [])
   })
+
+for (const [state, delayMs, events] of [
+  ['punctual', 0, ['failed m2 failed']],
+  ['late', 300, []],
+] as const)
+  test(`applies ${events.length} reports after a slow refutation among many suspects, if it is ${state}`, () => {
+    const lone = cluster()
+    for (let n = 1; n <= 40; n++) lone.receive(alive({ incarnation: 1, name: `m${n}`, port: n }))
+    for (let n = 1; n <= 10; n++) lone.receive(suspect(`m${n}`, 1, 'other'))
+    lone.advance(4_000)
+    lone.receive(alive({ incarnation: 2, name: 'm1', port: 1 }))
+    lone.newEvents()
+    lone.gossip.context.lateness.addDelay(delayMs)
+    lone.receive(dead('m2', 1, 'other'))
+    assert.deepEqual(lone.events, events)
+  })
