@@ -49,7 +49,7 @@ export class Deployment {
     await Promise.all(this.#system.processes.map((one) => one.call('stopTraffic')))
   }
 
-  /** A new process starts, sends `pings` empty requests to each warm one, works, and leaves. */
+  /** A new process starts, exchanges `pings` empty requests each way with each warm one, works, and leaves. */
   async measureArrival(pings: number, durationMs: number): Promise<Arrival> {
     const { processes: warm, addresses } = this.#system
     const index = warm.length + (this.#arrivals++ % MAX_NEW_NAMES)
@@ -59,6 +59,7 @@ export class Deployment {
     const startedAt = clockMs()
     const { calls: newcomer, exit } = await this.#system.add(index, 'json()', this.#profileFlags(pings))
     await newcomer.call('enter', addresses, pings)
+    if (pings > 0) await Promise.all(warm.map((one) => one.call('greet', index, pings)))
     const readyAt = clockMs()
     await Promise.all([
       newcomer.call('startTraffic', WARM_INDEXES, this.#perSecondEach),

@@ -144,6 +144,12 @@ const functions = {
     await Promise.all(running.map((_, to) => pingRepeatedly(to)))
   },
 
+  /** Sends `pings` empty requests to a process that has just entered. */
+  async greet(index: number, pings: number): Promise<void> {
+    await client.instance?.discover?.(index)
+    for (let i = 0; i < pings; i++) await client.instance?.ping(index)
+  },
+
   async leave(): Promise<void> {
     await client.instance?.leave?.()
   },
