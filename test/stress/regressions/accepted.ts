@@ -101,7 +101,8 @@ export const ACCEPTED_DIFFERENCES: readonly AcceptedDifference[] = [
     figures: ['kB read by a standby'],
     than: '0.6.0',
     measured:
-      'consul/fast with 300 names: 309 / 0.4 / 308 kB. Beside old names, about 1 MB until the listing is cut off',
+      'consul/fast with 300 names: 309 / 0.4 / 308 kB. Beside old names, about 1 MB until the listing is cut off. ' +
+      'With 140 names that the token may not list, beside 10 new sessions a second: 67 / 0 requests a second on 4 / 141 connections, and 0.7.0 fails',
     reason: "Many names share one listing. With a query for each, they use up Consul's connections.",
   },
   {
