@@ -47,14 +47,32 @@ function masked(text: string, directory: string): string {
 const BY_CHANCE =
   /Accepted client|Failed to stream|Received event: member|join is not confirmed|Serf shutdown detected|slow, execution/
 
+/** A Serf agent can send empty records at the end of a query. Its client then exits with unread data. */
+const RESET_BY_CLIENT = /failed to decode request header: read tcp .* connection reset by peer/
+
+/** A Serf agent writes a text and its line break separately, so another line can come between them. */
+function completeLines(output: string): string[] {
+  const lines: string[] = []
+  let lateBreaks = 0
+  // The agent can also exit before the last line break.
+  for (const line of output.split('\n').slice(0, -1)) {
+    const texts = line === '' && lateBreaks > 0 ? [] : line.split(/(?= {4}TIME \[|==> )/)
+    lateBreaks += texts.length - 1
+    lines.push(...texts)
+  }
+  return lines
+}
+
+test('separates the lines that a Serf agent has written at the same time', () => {
+  const [one, other] = ['    TIME [INFO] agent: one', '    TIME [DEBUG] serf: other']
+  assert.deepEqual(completeLines(`\n${one}${other}\n\n\n${one}`), ['', one, other, ''])
+})
+
 /** The console output: the lines of the agent itself, and its own lines in the log. */
 function ownLines({ output }: SerfAgent, directory: string): string[] {
-  // A Serf agent can exit between the text of a line and its end.
-  return masked(output, directory)
-    .split('\n')
-    .slice(0, -1)
+  return completeLines(masked(output, directory))
     .filter((line) => !/^ {4}TIME/.test(line) || / agent(\.\w+)?: /.test(line))
-    .filter((line) => !BY_CHANCE.test(line))
+    .filter((line) => !BY_CHANCE.test(line) && !RESET_BY_CLIENT.test(line))
 }
 
 describe('beside a real agent', { concurrency: 2 }, () => {
