@@ -65,12 +65,12 @@ export class LockPoll {
       const waiters = [...this.#waiting]
       const checks: Promise<void>[] = []
       while (waiters.length > 0)
-        checks.push(this.#check(waiters.splice(0, MAX_LOCKS_PER_TRANSACTION), signal))
+        checks.push(this.#check(waiters.splice(0, MAX_LOCKS_PER_TRANSACTION), trigger, signal))
       await Promise.all(checks)
     }
   }
 
-  async #check(waiters: readonly Waiter[], signal: AbortSignal): Promise<void> {
+  async #check(waiters: readonly Waiter[], trigger: PollTrigger, signal: AbortSignal): Promise<void> {
     // If all checks succeeded, Consul would return every key.
     const checks = [...waiters, { key: waiters[0].key, session: NO_SESSION }]
     try {
@@ -84,7 +84,9 @@ export class LockPoll {
         signal,
         isAnswer: ({ body }) => listAt(body, 'Errors').length > 0,
       })
-      for (const error of listAt(body, 'Errors')) waiters[Number(valueAt(error, 'OpIndex'))]?.resolve()
+      const errors = listAt(body, 'Errors')
+      if (errors.length > 1) trigger.onRelease()
+      for (const error of errors) waiters[Number(valueAt(error, 'OpIndex'))]?.resolve()
     } catch (error) {
       for (const { resolve, reject } of waiters) {
         // A refusal may concern only one key. Each candidate finds that out when it tries its lock.

@@ -12,7 +12,7 @@ const AS_FOLDER = /^(.*[^.\s])(.+)$/su
 /** There can be other keys beside a folder. */
 const MAX_RESPONSE_CHARS = 4_096
 /** The locks and writes of other applications can trigger polls, so their rate is limited. */
-const MIN_AVERAGE_INTERVAL_MS = 250
+const MIN_AVERAGE_INTERVAL_MS = { withSessionQuery: 2_000, withoutSessionQuery: 250 }
 const MAX_BURST_POLLS = 8
 const TIMER_INTERVAL_MS = 500
 /**
@@ -49,6 +49,7 @@ export class PollTrigger {
   #queries: ChangeQuery[] = []
   #allowedAt = Number.NEGATIVE_INFINITY
   #sessionsIndex = 0
+  #canWatchSessions = true
   #sessionsQuery: Promise<void> | undefined
 
   constructor(ask: AskStore, stop: AbortSignal) {
@@ -65,10 +66,17 @@ export class PollTrigger {
     }
     if (this.#queries.length === 0) return this.#pause(TIMER_INTERVAL_MS)
     const now = CLOCK.now()
-    const earliest = now - MAX_BURST_POLLS * MIN_AVERAGE_INTERVAL_MS
-    this.#allowedAt = Math.min(now, Math.max(this.#allowedAt, earliest)) + MIN_AVERAGE_INTERVAL_MS
+    const { withSessionQuery, withoutSessionQuery } = MIN_AVERAGE_INTERVAL_MS
+    const intervalMs = this.#canWatchSessions ? withSessionQuery : withoutSessionQuery
+    const earliest = now - MAX_BURST_POLLS * intervalMs
+    this.#allowedAt = Math.min(now, Math.max(this.#allowedAt, earliest)) + intervalMs
     if (this.#allowedAt > now) await this.#pause(this.#allowedAt - now)
     if (!(await this.#waitForChange(interrupt))) await this.#pause(TIMER_INTERVAL_MS)
+  }
+
+  /** A leader that drains releases many locks in a row, so a poll that finds one allows a new burst. */
+  onRelease(): void {
+    this.#allowedAt = Number.NEGATIVE_INFINITY
   }
 
   /** Ends early if a session has begun or ended since the last pause. */
@@ -96,8 +104,9 @@ export class PollTrigger {
       maxChars: () => MAX_RESPONSE_CHARS,
     }).catch(() => undefined)
     this.#sessionsIndex = answer?.index ?? 0
+    this.#canWatchSessions = this.#sessionsIndex > 0 || query.waits === true
     // A query that cannot block must not cause a stream of polls.
-    if (this.#sessionsIndex === 0 && !query.waits) await CLOCK.sleep(QUERY_TIMEOUT_MS, this.#stop)
+    if (!this.#canWatchSessions) await CLOCK.sleep(QUERY_TIMEOUT_MS, this.#stop)
   }
 
   /** Returns false if the query failed. The next poll then shows whether there is an outage. */

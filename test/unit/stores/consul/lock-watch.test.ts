@@ -266,3 +266,33 @@ test('polls by its timer if the prefix that should have no keys has one', async 
   await time.advance(500)
   assert.deepEqual(freed(), ['7'])
 })
+
+for (const [sessions, maxPolls, maxDelayMs] of [
+  ['can', 15, 100],
+  ['cannot', 85, 300],
+] as const)
+  test(`limits its polls beside the writes of other leaders if sessions ${sessions} be watched`, async (t) => {
+    const { store, time, change, endSession, wait } = await setUp(t, 10, 1_000)
+    if (sessions === 'cannot')
+      store.intercept = ({ path }) => (path.includes('session/node') ? answerOf(200, []) : undefined)
+    const { freed } = await wait()
+    const writeFor = async (durationMs: number) => {
+      for (let ms = 0; ms < durationMs; ms += 100) {
+        const body = [{ KV: { Verb: 'set', Key: 'folkmoot/lead-writes/other', Flags: time.now() } }]
+        store.model.answer({ path: '/v1/txn', body, timeout: 0 }, time.now())
+        await time.advance(100)
+      }
+    }
+    await writeFor(6_000)
+    store.requests.length = 0
+    await writeFor(20_000)
+    const polls = store.requestsTo(/txn/).length
+    assert.ok(polls <= maxPolls, `${polls} polls`)
+    for (let n = 0; n < 10; n++) {
+      change('unlock', [n])
+      endSession()
+      await writeFor(maxDelayMs)
+      assert.equal(freed().length, n + 1)
+      await writeFor(3_300)
+    }
+  })
