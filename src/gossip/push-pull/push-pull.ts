@@ -84,7 +84,7 @@ export class PushPull {
     }
     return {
       kind: 'push-pull',
-      write: () => this.#encodeState(exchange.reason, ip, 'opener'),
+      write: (side) => this.#encodeState(exchange.reason, ip, side),
       answered: (state) => tasks.add(this.#mergeAnswer(state, exchange, done)),
       failed: done,
     }

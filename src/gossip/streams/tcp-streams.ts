@@ -69,7 +69,7 @@ export type StreamMessage = RemoteState | Extract<StreamStep, { kind: 'user' }>
 export interface StateRequest {
   kind: 'push-pull'
   /** Writes the message in slices, as `encode` returns it. */
-  write(): Generator<void, Uint8Array>
+  write(side: StreamSide): Generator<void, Uint8Array>
   answered(state: RemoteState): void
   failed(error: string, findings: Findings): void
 }
@@ -271,9 +271,10 @@ export class TcpStreams {
   }
 
   /** Prepares a stream for the push/pull that follows its ping. */
-  #continue(stream: Stream, side: StreamSide): void {
+  #continue(stream: Stream): void {
     const { framing, clock, settings } = this.#context
-    stream.reader = new StreamReader(framing, side)
+    // Only the first message has the label, since a proxy may remove it from the start of a stream.
+    stream.reader = new StreamReader(framing, 'reply')
     stream.isSettled = false
     stream.isContinued = true
     // One timeout is for the round trip, so that the state has as much time as on a new stream.
@@ -441,7 +442,7 @@ export class TcpStreams {
     } else {
       const more = ping.more === true && !stream.isContinued
       this.#write(stream, writeStream(writeAck(ping.seqNo, null, { watch: true, more }), framing, 'reply'))
-      if (more) return this.#continue(stream, 'opener')
+      if (more) return this.#continue(stream)
       // A member that has given up on this response has already sent its reason for closing.
       if (ping.watch && !reader?.hasTrailingBytes && this.#watch(stream, toLatin(ping.sourceNode))) return
     }
@@ -468,7 +469,7 @@ export class TcpStreams {
   }
 
   *#sendRequest(stream: Stream, request: StateRequest, startedAt: number): Generator<void, void> {
-    const bytes = yield* request.write()
+    const bytes = yield* request.write(stream.isContinued ? 'reply' : 'opener')
     stream.deadlineAt = startedAt + 2 * this.#context.settings.tcpTimeout
     if (this.#open.get(stream.id) === stream) this.#write(stream, bytes)
   }
@@ -507,7 +508,7 @@ export class TcpStreams {
     // The deadline can close a stream while a long ack is being decoded.
     if (isAnswer && ack.more && request.next !== undefined && this.#open.has(stream.id)) {
       stream.request = request.next
-      this.#continue(stream, 'reply')
+      this.#continue(stream)
       return this.#startRequest(stream, request.next)
     }
     this.#close(stream)
@@ -526,7 +527,7 @@ export class TcpStreams {
     const { counters, framing } = this.#context
     // As in memberlist, the label's header is not counted. Only the side that opens a
     // stream sends one.
-    const label = stream.request === undefined ? 0 : labelBytes(framing)
+    const label = stream.request === undefined || stream.isContinued ? 0 : labelBytes(framing)
     counters.add('memberlist.tcp.sent', bytes.length - label)
     this.#environment.write(stream.id, bytes)
   }
