@@ -79,12 +79,13 @@ for (const kind of STORE_KINDS) {
     ['its first request', /./, 0],
     ['the read of the lock', /range|v1\/kv/, 0],
     ['the start of its session', /grant|create/, 0],
-    ['the lock', /txn/, 2_000],
+    // The request times out after a third of the ttl. In Consul, the release is such a request too.
+    ['the lock', /txn/, kind === 'etcd' ? 3_000 : 6_000],
   ] as const)
     test(`${kind}: 40 candidates give up after ${waitMs} ms if each waits for ${step}`, async (t) => {
       const store = new ModelStore(t, kind)
       store.responseDelayOf = ({ path }) => (silent.test(path) ? SILENCE_MS : 0)
-      const { stop, outcomes } = campaign(store, 40, 90_000)
+      const { stop, outcomes } = campaign(store, 40, 9_000)
       await store.time.advance(100)
       stop.abort('enough')
       await store.time.advance(waitMs)

@@ -287,11 +287,8 @@ describe('lead()', () => {
     assert.deepEqual(close.mock.calls[0].arguments, ['late'])
   })
 
-  for (const [takeMs, result] of [
-    [2_000, 'told to stop: true'],
-    [2_002, 'enough'],
-  ] as const)
-    test(`releases a lock that arrives ${takeMs - 1} ms after its signal`, async (t) => {
+  for (const takeMs of [2_000, 4_500])
+    test(`releases a lock that arrives ${takeMs - 1} ms after its signal, before it settles`, async (t) => {
       const time = new VirtualTime(t)
       const [lock, stop] = [Object.assign(new MemoryLock(), { ttl: 10_000 }), new AbortController()]
       const take = lock.take.bind(lock)
@@ -301,7 +298,7 @@ describe('lead()', () => {
         lead(candidacy(lock, stop.signal), ({ signal }) => `told to stop: ${signal.aborted}`),
       )
       await time.advance(takeMs)
-      assert.equal(outcome.result, result)
+      assert.equal(outcome.result, 'told to stop: true')
       assert.equal(lock.token, 1n)
       assert.equal(lock.session, '')
     })
