@@ -13,6 +13,7 @@ export interface DeadMessageFacts {
    * The accuser is a live Folkmoot member that has not just returned. A Serf agent makes no final
    * check, and the verdict of a member that has failed or just returned may date from a partition.
    * A short partition fails only some members, so a late node trusts none while refutations are slow.
+   * In a response, this applies to the member that has responded.
    */
   readonly isAccuserCredible: boolean
   readonly isLeaving: boolean
@@ -28,6 +29,7 @@ export interface DeadMessageFacts {
   readonly hasFailedFinalCheck: boolean
   /** Only some members run the final check of a suspect in time. */
   readonly sharesChecks: boolean
+  /** It lasts while refutations are slow, since the last few of many suspects are the slowest. */
   readonly isUnderStress: boolean
 }
 

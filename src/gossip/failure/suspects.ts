@@ -440,22 +440,26 @@ export class Suspects implements TimedPart {
     const { successors, suspicions } = this.#membership
     const hasWitness = claim.witnessEnd > claim.witnessStart
     const checkEndsAt = this.#find(row)?.finalCheck?.minEndsAt ?? NEVER
+    const isResponse = accuser === this.#context.self.row
+    const areRefutationsSlow = suspicions.areRefutationsSlow(clock.now)
+    const source =
+      isResponse && hasWitness ? members.find(claim.bytes, claim.witnessStart, claim.witnessEnd) : accuser
     return {
       isUnknownIncarnation: claim.incarnation > members.incarnation.get(row),
       exit: claim.evidenceKind === EVIDENCE.none ? 'none' : hasWitness ? 'witnessed' : 'seen',
       isAccuserCredible:
-        members.state[accuser] === NODE_STATE.alive &&
-        hasLinks(members, accuser) &&
-        !successors.has(accuser) &&
-        !(stress.isLate && suspicions.areRefutationsSlow(clock.now)),
+        members.state[source] === NODE_STATE.alive &&
+        hasLinks(members, source) &&
+        !successors.has(source) &&
+        !(stress.isLate && areRefutationsSlow),
       isLeaving: members.status[row] === STATUS.leaving,
       isNewProcess: successors.has(row),
       isNameContested: this.#conflicts.isContested(row),
       isSuspicionEstablished: suspicions.isEstablished(row, clock.now),
-      isResponse: accuser === this.#context.self.row,
+      isResponse,
       hasFailedFinalCheck: clock.now >= checkEndsAt + this.#checkSlackMs,
       sharesChecks: sharesChecks(members.aliveCount),
-      isUnderStress: stress.isHigh,
+      isUnderStress: stress.isHigh || areRefutationsSlow,
     }
   }
 

@@ -16,7 +16,7 @@ import { StreamReader } from '../../../src/wire/framing/stream-reader.ts'
 import { writeStream } from '../../../src/wire/framing/stream-writer.ts'
 import { decodePacket, encodeTree } from '../../../src/wire/index.ts'
 import { MESSAGE } from '../../../src/wire/message-types.ts'
-import { writeAlive, writeSuspect } from '../../../src/wire/messages/claim.ts'
+import { EVIDENCE, writeAlive, writeSuspect } from '../../../src/wire/messages/claim.ts'
 import { readPing, writeAck } from '../../../src/wire/messages/pings.ts'
 import type { ProcessStamp } from '../../../src/wire/messages/process-stamp.ts'
 import {
@@ -80,6 +80,12 @@ export const suspect = (name: string, incarnation: number, from: string): Uint8A
   )
 export const dead = (name: string, incarnation: number, from: string): Uint8Array =>
   written((writer) => writeSuspect(writer, MESSAGE.dead, { incarnation, name: utf8(name), from: utf8(from) }))
+/** The response of `sender` to a request of `asker`, in a cluster whose members share checks. */
+export function oldVerdict(name: string, incarnation: number, asker: string, sender: string): Uint8Array {
+  const evidence = { kind: EVIDENCE.none, witness: utf8(sender) }
+  const fields = { incarnation, name: utf8(name), from: utf8(asker), evidence }
+  return written((writer) => writeSuspect(writer, MESSAGE.dead, fields))
+}
 export const leaveIntent = (name: string, lamportTime: number): Uint8Array =>
   written((writer) => {
     writer.byte(MESSAGE.user)

@@ -4,7 +4,14 @@ import { test } from 'node:test'
 import { MESSAGE } from '../../../../src/wire/message-types.ts'
 import { EVIDENCE, writeSuspect } from '../../../../src/wire/messages/claim.ts'
 import { Writer } from '../../../../src/wire/msgpack/writer.ts'
-import { alive, dead, LoneGossip, leaveIntent, suspect } from '../../../support/actors/gossip-alone.ts'
+import {
+  alive,
+  dead,
+  LoneGossip,
+  leaveIntent,
+  oldVerdict,
+  suspect,
+} from '../../../support/actors/gossip-alone.ts'
 import { utf8 } from '../../../support/text.ts'
 
 const REPORT = dead('peer', 5, 'other')
@@ -155,3 +162,42 @@ for (const [state, delayMs, events] of [
     lone.receive(dead('m2', 1, 'other'))
     assert.deepEqual(lone.events, events)
   })
+
+/** A large cluster in which `m40` has failed, and `m1` to `m8` have been suspected for 4 s. */
+function amongManySuspects(): LoneGossip {
+  const lone = cluster()
+  for (let n = 1; n <= 40; n++) lone.receive(alive({ incarnation: 1, name: `m${n}`, port: n }))
+  lone.receive(dead('m40', 1, 'other'))
+  for (let n = 1; n <= 8; n++) lone.receive(suspect(`m${n}`, 1, 'other'))
+  lone.advance(4_000)
+  return lone
+}
+
+function assertFailureOfM2(lone: LoneGossip, report: Uint8Array, after: 'a check' | 'its suspicion'): void {
+  lone.newEvents()
+  lone.receive(report)
+  lone.advance(2_000)
+  assert.equal(lone.events.includes('failed m2 failed'), after === 'a check')
+  lone.advance(12_000)
+  assert.ok(lone.events.includes('failed m2 failed'))
+}
+
+for (const [sender, state, after] of [
+  ['m39', 'has stayed', 'a check'],
+  ['m40', 'has just returned', 'its suspicion'],
+] as const)
+  test(`reports one of many suspects after ${after} at the response of a member that ${state}`, () => {
+    const lone = amongManySuspects()
+    lone.receive(alive({ incarnation: 2, name: 'm40', port: 40 }))
+    assertFailureOfM2(lone, oldVerdict('m2', 1, 'self', sender), after)
+  })
+
+test('reports one of many suspects after a check at a response without a sender', () => {
+  assertFailureOfM2(amongManySuspects(), dead('m2', 1, 'self'), 'a check')
+})
+
+test('takes a doubtful report as a suspicion when only the slowest of many suspects are left', () => {
+  const lone = amongManySuspects()
+  lone.receive(alive({ incarnation: 2, name: 'm1', port: 1 }))
+  assertFailureOfM2(lone, dead('m2', 1, 'm3'), 'its suspicion')
+})

@@ -1,7 +1,7 @@
 /** Responses to a request about a member that has failed or left long ago. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { alive, dead, hex, LoneGossip, suspect } from '../../../support/actors/gossip-alone.ts'
+import { alive, dead, hex, LoneGossip, oldVerdict, suspect } from '../../../support/actors/gossip-alone.ts'
 
 const ASKER_PORT = 8_001
 
@@ -20,7 +20,7 @@ function responses(size: number, comparesLists: boolean, accuser: string): strin
 
 const DEAD = hex(dead('m2', 3, 'self'))
 /** Its own name makes the asker check the member. */
-const DEAD_BY_ASKER = hex(dead('m2', 3, 'asker'))
+const DEAD_BY_ASKER = hex(oldVerdict('m2', 3, 'asker', 'self'))
 
 test('responds that it is dead', () => assert.deepEqual(responses(20, true, 'm3'), [DEAD_BY_ASKER]))
 
@@ -31,3 +31,6 @@ test('responds to an older release only where that checks each dead message', ()
   assert.deepEqual(responses(16, false, 'm3'), [DEAD])
   assert.deepEqual(responses(17, false, 'm3'), [])
 })
+
+test('omits its own name where every member checks for itself', () =>
+  assert.deepEqual(responses(16, true, 'm3'), [hex(dead('m2', 3, 'asker'))]))
