@@ -45,13 +45,18 @@ describe('a standby beside 10,000 old names', { skip: without('consul') }, () =>
     const leader = await campaign(t, other, names, LONG)
     await eventually('the leader has all names', () => leader.terms.length === names.length)
     const relay = await relayTo(t, url)
+    const unwatched = new Set(names)
     let repeatedReads = 0
     relay.delayOf = (request) => {
       if (/index=|v1\/txn/.test(request)) repeatedReads += 1
+      for (const name of unwatched)
+        if (request.includes(`lead/${name}?index=`) || request.includes(`lead/${name}","Session"`))
+          unwatched.delete(name)
       return 0
     }
     const standby = await campaign(t, consul(cluster, { url: relay.url, token }), names, LONG)
-    await eventually('the standby waits', () => repeatedReads >= Math.min(names.length, 6))
+    // Until then, it may still be reading the one listing that it cuts off.
+    await eventually('the standby watches or polls each key', () => unwatched.size === 0)
     const bytesBefore = relay.responseBytes
     for (const name of namesOf(10)) await other.lead(`new-${name}`, () => undefined)
     const readsBefore = repeatedReads

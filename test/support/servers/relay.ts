@@ -13,7 +13,7 @@ export interface Relay {
   losesResponse(request: string): boolean
   /** The milliseconds for which a request is held back. */
   delayOf(request: string): number
-  /** All that the server has sent. */
+  /** All that the server has sent to clients that were still connected. */
   responseBytes: number
 }
 
@@ -37,7 +37,7 @@ export async function relayTo(t: Scope, serverUrl: string, delayMs = 0): Promise
         isSilent ||= relay.isCut
         if (isSilent) return
         if (from === far) {
-          relay.responseBytes += data.length
+          if (near.writable) relay.responseBytes += data.length
           return void to.write(data)
         }
         const request = data.toString('latin1')
