@@ -58,15 +58,16 @@ export class LockPoll {
 
   async #poll(signal: AbortSignal): Promise<void> {
     const trigger = new PollTrigger(this.#ask, signal)
+    await trigger.whenDue(this.#prefix, this.#interrupt.signal)
     while (!signal.aborted) {
-      await trigger.whenDue(this.#prefix, this.#interrupt.signal)
-      signal.throwIfAborted()
       this.#interrupt = new AbortController()
+      // The next query starts first, while its index is still current.
+      const nextDue = trigger.whenDue(this.#prefix, this.#interrupt.signal)
       const waiters = [...this.#waiting]
       const checks: Promise<void>[] = []
       while (waiters.length > 0)
         checks.push(this.#check(waiters.splice(0, MAX_LOCKS_PER_TRANSACTION), trigger, signal))
-      await Promise.all(checks)
+      await Promise.all([nextDue, ...checks])
     }
   }
 

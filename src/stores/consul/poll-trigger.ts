@@ -14,6 +14,8 @@ const MAX_RESPONSE_CHARS = 4_096
 /** The locks and writes of other applications can trigger polls, so their rate is limited. */
 const MIN_AVERAGE_INTERVAL_MS = { withSessionQuery: 2_000, withoutSessionQuery: 250 }
 const MAX_BURST_POLLS = 8
+/** A session takes a lock and releases it. */
+const POLLS_PER_SESSION_CHANGE = 2
 const TIMER_INTERVAL_MS = 500
 /**
  * The sessions of a node that does not exist. The query needs no permission, and returns an empty list
@@ -28,7 +30,10 @@ interface ChangeQuery {
   readonly mustBeEmpty: boolean
 }
 
-/** The queries that return after a change below a prefix without listing its keys, the better one first. */
+/**
+ * The queries that return after a change below a prefix without listing its keys, the better one first.
+ * The folder `lead` also includes `lead-writes`, which changes with each write of any leader.
+ */
 function changeQueriesOf(prefix: string): ChangeQuery[] {
   const [, folder = '', separator = ''] = AS_FOLDER.exec(prefix) ?? []
   // For a prefix without keys, Consul watches the nearest one that has some. It does not document that.
@@ -64,14 +69,22 @@ export class PollTrigger {
       this.#queries = changeQueriesOf(prefix)
       this.#index = 0
     }
-    if (this.#queries.length === 0) return this.#pause(TIMER_INTERVAL_MS)
-    const now = CLOCK.now()
-    const { withSessionQuery, withoutSessionQuery } = MIN_AVERAGE_INTERVAL_MS
-    const intervalMs = this.#canWatchSessions ? withSessionQuery : withoutSessionQuery
-    const earliest = now - MAX_BURST_POLLS * intervalMs
-    this.#allowedAt = Math.min(now, Math.max(this.#allowedAt, earliest)) + intervalMs
-    if (this.#allowedAt > now) await this.#pause(this.#allowedAt - now)
-    if (!(await this.#waitForChange(interrupt))) await this.#pause(TIMER_INTERVAL_MS)
+    const lastIndex = this.#index
+    if (!(await this.#waitForChange(interrupt))) {
+      await this.#pause(TIMER_INTERVAL_MS)
+      return
+    }
+    const { mustBeEmpty } = this.#queries[0]
+    // For a prefix without keys, any write makes the index too old to block, even one that ends no query.
+    if (mustBeEmpty && this.#index === lastIndex) return this.#renewIndex(interrupt)
+    const pauseMs = this.#countPoll()
+    if (pauseMs <= 0) return
+    const haveSessionsChanged = await this.#pause(pauseMs)
+    if (haveSessionsChanged)
+      this.#allowedAt = CLOCK.now() - POLLS_PER_SESSION_CHANGE * MIN_AVERAGE_INTERVAL_MS.withSessionQuery
+    // The other query may return less often, except that both see the locks of new sessions.
+    if (!mustBeEmpty || !haveSessionsChanged) this.#queries.reverse()
+    await this.#renewIndex(interrupt)
   }
 
   /** A leader that drains releases many locks in a row, so a poll that finds one allows a new burst. */
@@ -79,15 +92,31 @@ export class PollTrigger {
     this.#allowedAt = Number.NEGATIVE_INFINITY
   }
 
-  /** Ends early if a session has begun or ended since the last pause. */
-  async #pause(durationMs: number): Promise<void> {
+  /** Returns the time for which the poll has to wait. */
+  #countPoll(): number {
+    const now = CLOCK.now()
+    const { withSessionQuery, withoutSessionQuery } = MIN_AVERAGE_INTERVAL_MS
+    const intervalMs = this.#canWatchSessions ? withSessionQuery : withoutSessionQuery
+    const earliest = now - MAX_BURST_POLLS * intervalMs
+    this.#allowedAt = Math.min(now, Math.max(this.#allowedAt, earliest)) + intervalMs
+    return this.#allowedAt - now
+  }
+
+  async #renewIndex(interrupt: AbortSignal): Promise<void> {
+    this.#index = 0
+    await this.#waitForChange(interrupt)
+  }
+
+  /** Ends early, with true, if a session has begun or ended since the last pause. */
+  async #pause(durationMs: number): Promise<boolean> {
     this.#sessionsQuery ??= this.#waitForSessions()
     const hasChanged = this.#sessionsQuery.then(() => true)
     const timer = new AbortController()
     try {
       // The query also ends when the polling stops.
-      if (await Promise.race([hasChanged, CLOCK.sleep(durationMs, timer.signal)]))
-        this.#sessionsQuery = undefined
+      if (!(await Promise.race([hasChanged, CLOCK.sleep(durationMs, timer.signal)]))) return false
+      this.#sessionsQuery = undefined
+      return true
     } finally {
       timer.abort()
     }
@@ -109,9 +138,10 @@ export class PollTrigger {
     if (!this.#canWatchSessions) await CLOCK.sleep(QUERY_TIMEOUT_MS, this.#stop)
   }
 
-  /** Returns false if the query failed. The next poll then shows whether there is an outage. */
+  /** Returns false if no query has succeeded. The next poll then shows whether there is an outage. */
   async #waitForChange(interrupt: AbortSignal): Promise<boolean> {
-    const [change] = this.#queries
+    const change = this.#queries.at(0)
+    if (change === undefined) return false
     const { parameters, ...query } = queryOf(this.#index)
     const signal = query.waits ? interrupt : this.#stop
     try {
@@ -131,6 +161,6 @@ export class PollTrigger {
     }
     this.#queries.shift()
     this.#index = 0
-    return this.#queries.length > 0 && this.#waitForChange(interrupt)
+    return this.#waitForChange(interrupt)
   }
 }

@@ -35,6 +35,14 @@ async function setUp(t: TestContext, count: number, oldNames = 0, prefix = '') {
   return { store, time: store.time, change, endSession, wait }
 }
 
+async function writeAsOtherLeader({ model, time }: ModelStore, durationMs: number): Promise<void> {
+  for (let ms = 0; ms < durationMs; ms += 100) {
+    const body = [{ KV: { Verb: 'set', Key: 'folkmoot/lead-writes/other', Flags: time.now() } }]
+    model.answer({ path: '/v1/txn', body, timeout: 0 }, time.now())
+    await time.advance(100)
+  }
+}
+
 test('watches four keys without a listing, also after earlier waits', async (t) => {
   const { store, time, change, wait } = await setUp(t, 4, 1_000)
   const earlier = await wait()
@@ -272,27 +280,32 @@ for (const [sessions, maxPolls, maxDelayMs] of [
   ['cannot', 85, 300],
 ] as const)
   test(`limits its polls beside the writes of other leaders if sessions ${sessions} be watched`, async (t) => {
-    const { store, time, change, endSession, wait } = await setUp(t, 10, 1_000)
+    const { store, change, endSession, wait } = await setUp(t, 10, 1_000)
     if (sessions === 'cannot')
       store.intercept = ({ path }) => (path.includes('session/node') ? answerOf(200, []) : undefined)
     const { freed } = await wait()
-    const writeFor = async (durationMs: number) => {
-      for (let ms = 0; ms < durationMs; ms += 100) {
-        const body = [{ KV: { Verb: 'set', Key: 'folkmoot/lead-writes/other', Flags: time.now() } }]
-        store.model.answer({ path: '/v1/txn', body, timeout: 0 }, time.now())
-        await time.advance(100)
-      }
-    }
-    await writeFor(6_000)
+    await writeAsOtherLeader(store, 6_000)
     store.requests.length = 0
-    await writeFor(20_000)
+    await writeAsOtherLeader(store, 20_000)
     const polls = store.requestsTo(/txn/).length
     assert.ok(polls <= maxPolls, `${polls} polls`)
     for (let n = 0; n < 10; n++) {
       change('unlock', [n])
       endSession()
-      await writeFor(maxDelayMs)
+      await writeAsOtherLeader(store, maxDelayMs)
       assert.equal(freed().length, n + 1)
-      await writeFor(3_300)
+      await writeAsOtherLeader(store, 3_300)
     }
   })
+
+test('notices a lock that is freed by hand at once, beside the writes of other leaders', async (t) => {
+  const { store, time, change, wait } = await setUp(t, 10, 1_000)
+  const { freed } = await wait()
+  await writeAsOtherLeader(store, 6_000)
+  for (let n = 0; n < 10; n++) {
+    change('unlock', [n])
+    await time.advance(100)
+    assert.equal(freed().length, n + 1)
+    await writeAsOtherLeader(store, 3_300)
+  }
+})
