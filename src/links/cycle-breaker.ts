@@ -22,7 +22,7 @@ import type { Sender } from './sending/sender.ts'
 const REPORT_TICKS = STALL_TICKS - 1
 /** A cycle that has not been recognized gets room just before its handlers count as stuck. */
 const LAST_RESORT_TICKS = STUCK_TICKS - STALL_TICKS
-/** The room of each trial for a hidden cycle, beyond one message. The last lets a call with many parts finish. */
+/** Each trial for a hidden cycle allows one message, or this total. The last lets a call with many parts finish. */
 const TRIAL_BYTES: readonly number[] = [0, 0, 2 * 2 ** 20]
 /** After this many trials, a queue that moves and stops with the handlers confirms the cycle. */
 const MIN_TRIALS = 2
@@ -91,12 +91,16 @@ export class CycleBreaker {
   #releaseKnownSteps(backlogs: readonly Stall[]): void {
     for (const waiter of [...this.#waitersByHandler().values()].flat()) {
       const { wait, outbox } = waiter
-      if (outbox.spareBytes(CYCLE_QUEUE_SHARE) <= 0) continue
+      const isStep = this.isStep(wait.handlerTopic, wait.lane.topic)
+      if (outbox.spareBytes(CYCLE_QUEUE_SHARE) <= 0) {
+        if (isStep && wait.lane.isOverfull) outbox.releaseOverfull(wait)
+        continue
+      }
       // Calls that started before their cycle was found look like the publishers that feed it.
       const hasEarlyCalls = (backlog: Stall): boolean =>
         this.isStep(backlog.topic, wait.lane.topic) &&
         backlog.runningCalls().some(({ isScoped }) => !isScoped)
-      if (this.isStep(wait.handlerTopic, wait.lane.topic)) outbox.release(wait, 0)
+      if (isStep) outbox.release(wait, 0)
       else if (wait.handlerTopic === NO_HANDLER && backlogs.some(hasEarlyCalls))
         outbox.release(wait, growthOf(waiter))
     }
@@ -208,8 +212,10 @@ function mayHideCycle({ topic, ticks }: Stall, { handlerTopic, lane }: Publisher
 function releaseHiddenCycle(stalledTopic: string, waiter: Waiter, spareBytes: number): void {
   const { lane } = waiter.wait
   const isConfirmed = lane.hasMoved && lane.trials >= MIN_TRIALS
-  const extraBytes = isConfirmed ? spareBytes : TRIAL_BYTES.at(lane.trials)
-  if (spareBytes <= 0 || extraBytes === undefined) return
+  const totalBytes = isConfirmed ? Number.POSITIVE_INFINITY : TRIAL_BYTES.at(lane.trials)
+  if (spareBytes <= 0 || totalBytes === undefined) return
+  if (lane.trials === 0) lane.bytesBeforeTrials = lane.bytes
+  const extraBytes = Math.max(0, totalBytes - lane.trialBytes)
   lane.trials += 1
   lane.hasMoved = false
   releaseWithLaterCalls(stalledTopic, waiter, Math.min(spareBytes, extraBytes))

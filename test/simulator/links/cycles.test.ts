@@ -107,3 +107,24 @@ for (const [jobs, parts, bytes] of [
     await sim.advance('10s')
     assert.equal(stored, jobs * parts)
   })
+
+test('uses the room that an overfull cycle gets back', async (t) => {
+  const [parts, handlerMs, concurrency] = [20, 200, 4]
+  const logger = { debug() {}, info() {}, warn() {}, error() {} }
+  const sim = await simulate({ nodes: 2, options: { messagingMemoryLimit: 32 * 2 ** 20, logger } })
+  t.after(() => sim.end())
+  const finishedParts = [0, 0]
+  for (const [i, { cluster }] of sim.nodes.entries()) {
+    const send = (payload: Uint8Array) =>
+      cluster.publish(`step ${1 - i}`, payload, { name: sim.nodes[1 - i].name })
+    const split = async ({ payload }: Message) => {
+      await new Promise((resolve) => setTimeout(resolve, handlerMs))
+      if (payload[0]++ === 2) return void finishedParts[i]++
+      for (let part = 0; part < parts; part++) await send(payload)
+    }
+    cluster.subscribe(`step ${i}`, split, { concurrency })
+    void send(new Uint8Array(30_000))
+  }
+  await sim.until(() => Math.min(...finishedParts) > 0, '10m')
+  assert.ok(Math.max(...finishedParts) < 120, `one member has stood still: ${finishedParts} parts`)
+})

@@ -112,5 +112,27 @@ test('gives jobs only the room of a trial while their subscriber takes 10 s to s
   middle.runJobs(MIDDLE.topic, SINK, 50, 128 * KiB)
   void source.produce(MIDDLE, 3, 0)
   await assertAllArrive(150)
-  assert.ok(middle.figures().peakMiB < 3.5, `${middle.figures().peakMiB} MiB were queued`)
+  assert.ok(middle.figures().peakMiB < 3.2, `${middle.figures().peakMiB} MiB were queued`)
 })
+
+for (const ending of ['drain', 'leave'] as const)
+  test(`delivers what trials have added for a slow subscriber, in a ${ending}`, async (t) => {
+    const { sim, source, sink, assertAllArrive } = await scene(t)
+    const { cluster } = sim.nodes[1]
+    let published = 0
+    let isStopped = false
+    const runJob = async () => {
+      while (!isStopped) {
+        published += 1
+        await cluster.publish(SINK.topic, new Uint8Array(600 * KiB), { name: SINK.name })
+      }
+    }
+    sink.consume(SINK.topic, { ms: ending === 'drain' ? 6_000 : 4_500 })
+    cluster.subscribe(MIDDLE.topic, runJob, { concurrency: 1 })
+    void source.produce(MIDDLE, 2, 0)
+    await sim.until(() => sink.figures().consumed === 1)
+    isStopped = true
+    await sim.settled<unknown>(cluster[ending]())
+    await sim.settled(cluster.shutdown())
+    await assertAllArrive(published)
+  })
