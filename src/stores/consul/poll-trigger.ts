@@ -12,10 +12,8 @@ const AS_FOLDER = /^(.*[^.\s])(.+)$/su
 /** There can be other keys beside a folder. */
 const MAX_RESPONSE_CHARS = 4_096
 /** The locks and writes of other applications can trigger polls, so their rate is limited. */
-const MIN_AVERAGE_INTERVAL_MS = { withSessionQuery: 2_000, withoutSessionQuery: 250 }
+const MIN_AVERAGE_INTERVAL_MS = 250
 const MAX_BURST_POLLS = 8
-/** A session takes a lock and releases it. */
-const POLLS_PER_SESSION_CHANGE = 2
 const TIMER_INTERVAL_MS = 500
 /**
  * The sessions of a node that does not exist. The query needs no permission, and returns an empty list
@@ -54,7 +52,6 @@ export class PollTrigger {
   #queries: ChangeQuery[] = []
   #allowedAt = Number.NEGATIVE_INFINITY
   #sessionsIndex = 0
-  #canWatchSessions = true
   #sessionsQuery: Promise<void> | undefined
 
   constructor(ask: AskStore, stop: AbortSignal) {
@@ -74,17 +71,17 @@ export class PollTrigger {
       await this.#pause(TIMER_INTERVAL_MS)
       return
     }
-    const { mustBeEmpty } = this.#queries[0]
-    // For a prefix without keys, any write makes the index too old to block, even one that ends no query.
-    if (mustBeEmpty && this.#index === lastIndex) return this.#renewIndex(interrupt)
     const pauseMs = this.#countPoll()
-    if (pauseMs <= 0) return
-    const haveSessionsChanged = await this.#pause(pauseMs)
-    if (haveSessionsChanged)
-      this.#allowedAt = CLOCK.now() - POLLS_PER_SESSION_CHANGE * MIN_AVERAGE_INTERVAL_MS.withSessionQuery
-    // The other query may return less often, except that both see the locks of new sessions.
-    if (!mustBeEmpty || !haveSessionsChanged) this.#queries.reverse()
-    await this.#renewIndex(interrupt)
+    if (pauseMs > 0) {
+      const haveSessionsChanged = await this.#pause(pauseMs)
+      if (haveSessionsChanged) return
+      // These changes were no releases, and the other query may not see them.
+      this.#queries.reverse()
+      await this.#renewIndex(interrupt)
+    } else if (this.#queries[0].mustBeEmpty && this.#index === lastIndex) {
+      // For a prefix without keys, any write makes the index too old to block, even one that ends no query.
+      await this.#renewIndex(interrupt)
+    }
   }
 
   /** A leader that drains releases many locks in a row, so a poll that finds one allows a new burst. */
@@ -95,10 +92,8 @@ export class PollTrigger {
   /** Returns the time for which the poll has to wait. */
   #countPoll(): number {
     const now = CLOCK.now()
-    const { withSessionQuery, withoutSessionQuery } = MIN_AVERAGE_INTERVAL_MS
-    const intervalMs = this.#canWatchSessions ? withSessionQuery : withoutSessionQuery
-    const earliest = now - MAX_BURST_POLLS * intervalMs
-    this.#allowedAt = Math.min(now, Math.max(this.#allowedAt, earliest)) + intervalMs
+    const earliest = now - MAX_BURST_POLLS * MIN_AVERAGE_INTERVAL_MS
+    this.#allowedAt = Math.min(now, Math.max(this.#allowedAt, earliest)) + MIN_AVERAGE_INTERVAL_MS
     return this.#allowedAt - now
   }
 
@@ -133,9 +128,8 @@ export class PollTrigger {
       maxChars: () => MAX_RESPONSE_CHARS,
     }).catch(() => undefined)
     this.#sessionsIndex = answer?.index ?? 0
-    this.#canWatchSessions = this.#sessionsIndex > 0 || query.waits === true
     // A query that cannot block must not cause a stream of polls.
-    if (!this.#canWatchSessions) await CLOCK.sleep(QUERY_TIMEOUT_MS, this.#stop)
+    if (this.#sessionsIndex === 0 && !query.waits) await CLOCK.sleep(QUERY_TIMEOUT_MS, this.#stop)
   }
 
   /** Returns false if no query has succeeded. The next poll then shows whether there is an outage. */

@@ -192,12 +192,14 @@ test('notices a release that came before its call joined the poll', async (t) =>
 test('limits its reads while other names change all the time', async (t) => {
   const { store, time, change, wait } = await setUp(t, 6, 1_000)
   await wait()
+  store.requests.length = 0
   store.responseChars = 0
   for (let n = 0; n < 100; n++) {
     change('set', [`other-${n}`])
     await time.advance(100)
   }
-  assert.ok(store.requestsTo(/txn/).length <= 50)
+  const polls = store.requestsTo(/txn/).length
+  assert.ok(polls <= 50, `${polls} polls`)
   assert.ok(store.responseChars < 5_000, `${store.responseChars} characters`)
 })
 
@@ -308,4 +310,14 @@ test('notices a lock that is freed by hand at once, beside the writes of other l
     assert.equal(freed().length, n + 1)
     await writeAsOtherLeader(store, 3_300)
   }
+})
+
+test('limits its polls if a cache responds to each query at once', async (t) => {
+  const { store, time, wait } = await setUp(t, 6, 1_000)
+  store.intercept = ({ path }) => (path.includes('keys') ? answerOf(404, '', 7) : undefined)
+  store.responseDelayOf = () => 5
+  await wait()
+  await time.advance(5_000)
+  const polls = store.requestsTo(/txn/).length
+  assert.ok(polls >= 15 && polls <= 35, `${polls} polls`)
 })
