@@ -26,7 +26,8 @@ function messageTolerances(name: string): Row['tolerances'] {
     }
   if (name.endsWith('restart'))
     return {
-      ...always,
+      // The queue of a cycle shows only how far it had got at the kill: a deadlocked release has the shortest.
+      ...(name.startsWith('cycle/') ? { 'lost messages': always['lost messages'] } : always),
       'lost in the kill': { factor: 1.5, margin: 10, minShare: 0.5 },
       'handled messages': { factor: 1.25, margin: 10, isHigherBetter: true, minShare: 0.5 },
     }
