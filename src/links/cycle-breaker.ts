@@ -11,9 +11,10 @@
  *     certain    from now on, these handlers may fill half of the queue, and other publishers may not
  */
 import { BoundedSet } from '../util/bounded-map.ts'
+import type { Link } from './connection/link.ts'
 import { CYCLE_QUEUE_SHARE, type LinkOutbox, NO_HANDLER, type PublisherWait } from './connection/outbox.ts'
 import type { LinkContext, Stall } from './context.ts'
-import { STALL_TICKS, TICK_INTERVAL_MS } from './frames/protocol.ts'
+import { FRAME, STALL_TICKS, TICK_INTERVAL_MS } from './frames/protocol.ts'
 import { CYCLE_LENGTH, type WaitChain, writeWaitChain } from './frames/wait-chain.ts'
 import { STUCK_TICKS } from './receiving/stuck-topics.ts'
 import type { Sender } from './sending/sender.ts'
@@ -42,6 +43,7 @@ const MAX_CYCLE_STEPS = 1_024
 interface Waiter {
   readonly wait: PublisherWait
   readonly outbox: LinkOutbox
+  readonly link: Link | undefined
   readonly chain: WaitChain
   readonly isToOwnMember: boolean
 }
@@ -51,6 +53,8 @@ export class CycleBreaker {
   readonly #sender: Sender
   /** The steps of known cycles: the topic of a handler, and a topic that it publishes to. */
   readonly #steps = new BoundedSet<string>(MAX_CYCLE_STEPS)
+  /** The topics that have had a trial, each with the ticks since its backlog ended, up to `STUCK_TICKS`. */
+  readonly #triedTopics = new Map<string, number>()
   /** As of the last tick. */
   #stalls: readonly Stall[] = []
   #willReport = false
@@ -74,6 +78,8 @@ export class CycleBreaker {
       for (const waiter of waiters) this.#makeRoom(stall, waiter)
     }
     if (this.#steps.size > 0) this.#releaseKnownSteps(stalls)
+    if (this.#triedTopics.size > 0) this.#continueTrials(stalls)
+    if (this.#sender.isEnding) this.#offerSurpluses()
   }
 
   /** Passes a receiver's report on without waiting for a tick, since it must go round a cycle several times. */
@@ -104,6 +110,29 @@ export class CycleBreaker {
       else if (wait.handlerTopic === NO_HANDLER && backlogs.some(hasEarlyCalls))
         outbox.release(wait, growthOf(waiter))
     }
+  }
+
+  /** A trial can let the last call of a backlog start, and a topic without a backlog has no stall. */
+  #continueTrials(backlogs: readonly Stall[]): void {
+    const byHandler = this.#waitersByHandler()
+    const backlogged = new Set(backlogs.map(({ topic }) => topic))
+    for (const [topic, lastTicks] of this.#triedTopics) {
+      const ticks = backlogged.has(topic) ? 0 : lastTicks + 1
+      if (ticks < STUCK_TICKS) this.#triedTopics.set(topic, ticks)
+      else this.#triedTopics.delete(topic)
+      if (ticks < STALL_TICKS) continue
+      for (const waiter of byHandler.get(topic) ?? []) {
+        if (waiter.wait.lane.stillTicks >= LAST_RESORT_TICKS) releaseAsLastResort(topic, waiter)
+        else if (mayHideCycle({ topic, ticks }, waiter.wait)) releaseHiddenCycle(topic, waiter)
+      }
+    }
+  }
+
+  /** The room that was made here must not cause a drain to miss its deadline. */
+  #offerSurpluses(): void {
+    for (const { ledger, link } of this.#sender.peers)
+      for (const { topic, surplusBytes } of ledger.outbox.throttledLanes)
+        offerSurplus(link, topic, surplusBytes)
   }
 
   /** Tells the sender of each stalled topic its chain. Returns the publishers that may be its handlers. */
@@ -144,7 +173,7 @@ export class CycleBreaker {
         // A receiver of Folkmoot 0.7 or older reports nothing.
         const chain = link?.supports('waitChains') ? wait.lane.chain : { possible: CYCLE_LENGTH, certain: 0 }
         const waiters = byHandler.get(wait.handlerTopic) ?? []
-        waiters.push({ wait, outbox: ledger.outbox, chain, isToOwnMember })
+        waiters.push({ wait, outbox: ledger.outbox, link, chain, isToOwnMember })
         byHandler.set(wait.handlerTopic, waiters)
       }
     }
@@ -164,12 +193,15 @@ export class CycleBreaker {
     if (isInCycle(stalledTopic, waiter)) {
       this.#addStep(stalledTopic, wait)
       if (outbox.hasRoomForCycle(topic, stalledTopic)) outbox.release(wait, 0)
-      else outbox.releaseOverfull(wait)
+      else if (!outbox.releaseOverfull(wait)) offerSurplus(waiter.link, topic, wait.lane.surplusBytes)
     } else if (stillTicks >= LAST_RESORT_TICKS) {
-      if (spareBytes > 0) releaseWithLaterCalls(stalledTopic, waiter, spareBytes)
+      releaseAsLastResort(stalledTopic, waiter)
     } else if (stillTicks >= STALL_TICKS && chain.possible >= CYCLE_LENGTH) {
       this.#growPossibleCycle(stalledTopic, waiter, spareBytes)
-    } else if (mayHideCycle(stall, wait)) releaseHiddenCycle(stalledTopic, waiter, spareBytes - wait.bytes)
+    } else if (mayHideCycle(stall, wait)) {
+      this.#triedTopics.set(stalledTopic, 0)
+      releaseHiddenCycle(stalledTopic, waiter)
+    }
   }
 
   #growPossibleCycle(stalledTopic: string, waiter: Waiter, spareBytes: number): void {
@@ -200,7 +232,10 @@ function isInCycle(stalledTopic: string, { wait, chain }: Waiter): boolean {
  * No report shows a cycle through a lock or an HTTP call. In such a cycle, the handlers and their queue
  * stop and move together. If one of them has moved without the other, the subscriber is merely slow.
  */
-function mayHideCycle({ topic, ticks }: Stall, { handlerTopic, lane }: PublisherWait): boolean {
+function mayHideCycle(
+  { topic, ticks }: Pick<Stall, 'topic' | 'ticks'>,
+  { handlerTopic, lane }: PublisherWait,
+): boolean {
   if (lane.stillTicks < STALL_TICKS + TRIAL_BACKOFF_TICKS * lane.trials) return false
   const earlierTicks = ticks - lane.stillTicks
   if (lane.hasMoved) return earlierTicks === 0
@@ -209,16 +244,27 @@ function mayHideCycle({ topic, ticks }: Stall, { handlerTopic, lane }: Publisher
   return earlierTicks >= -1 && (handlerTopic === topic || earlierTicks <= STALL_TICKS)
 }
 
-function releaseHiddenCycle(stalledTopic: string, waiter: Waiter, spareBytes: number): void {
-  const { lane } = waiter.wait
+function releaseHiddenCycle(stalledTopic: string, waiter: Waiter): void {
+  const { lane, bytes } = waiter.wait
+  const spareBytes = waiter.outbox.spareBytes(CYCLE_QUEUE_SHARE) - bytes
   const isConfirmed = lane.hasMoved && lane.trials >= MIN_TRIALS
   const totalBytes = isConfirmed ? Number.POSITIVE_INFINITY : TRIAL_BYTES.at(lane.trials)
   if (spareBytes <= 0 || totalBytes === undefined) return
   if (lane.trials === 0) lane.bytesBeforeTrials = lane.bytes
-  const extraBytes = Math.max(0, totalBytes - lane.trialBytes)
+  const extraBytes = Math.max(0, lane.bytesBeforeTrials + totalBytes - lane.bytes)
   lane.trials += 1
   lane.hasMoved = false
   releaseWithLaterCalls(stalledTopic, waiter, Math.min(spareBytes, extraBytes))
+}
+
+function releaseAsLastResort(stalledTopic: string, waiter: Waiter): void {
+  const spareBytes = waiter.outbox.spareBytes(CYCLE_QUEUE_SHARE)
+  if (spareBytes > 0) releaseWithLaterCalls(stalledTopic, waiter, spareBytes)
+}
+
+/** Asks the receiver to take messages before its handlers are ready for them. It takes what it has memory for. */
+function offerSurplus(link: Link | undefined, topic: string, bytes: number): void {
+  if (bytes > 0 && link?.supports('waitChains')) link.send(FRAME.surplus, bytes, topic)
 }
 
 /** The next calls of the topic run in the scope, even if the waiting ones do not. */

@@ -56,7 +56,7 @@ export class Ending {
 
   /** Resolves when no receiver that makes progress has queued messages, or after 10 s. */
   sendQueued(): Promise<void> {
-    this.#sendTrialBytes()
+    this.#sender.isEnding = true
     const isDone = () =>
       !this.#sender.peers.some(({ isUnreachable, ledger }) => !isUnreachable && ledger.outbox.isMoving)
     return this.#until(isDone, SEND_TIMEOUT_MS)
@@ -81,7 +81,7 @@ export class Ending {
 
   /** Resolves when the handlers are done with all that has arrived until now. */
   handled(): Promise<void> {
-    this.#sendTrialBytes()
+    this.#sender.isEnding = true
     const { calls } = this.#receiver.inbox
     return this.#until(() => {
       while (calls.at(-1)?.isDone) calls.pop()
@@ -148,13 +148,6 @@ export class Ending {
 
   close(): void {
     this.#isClosed = true
-  }
-
-  #sendTrialBytes(): void {
-    for (const { ledger, link, isOpen } of this.#sender.peers) {
-      ledger.outbox.sendTrialBytes()
-      if (isOpen && ledger.hasUnsent) link?.flushSoon()
-    }
   }
 
   /** Resolves when the receivers have read what was sent until now. */

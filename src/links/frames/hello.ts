@@ -19,7 +19,7 @@ export const FEATURE = {
   deadlines: 32,
   /** The frame `subscribed`. */
   earlyTopics: 64,
-  /** The frame `waiting`. */
+  /** The frames `waiting` and `surplus`. */
   waitChains: 128,
 } as const
 

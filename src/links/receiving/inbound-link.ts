@@ -330,6 +330,9 @@ export class InboundLink extends Link implements Caller {
         }
         return this.context.heardFrom(this.origin.name, this.origin.id, topic)
       }
+      case FRAME.surplus:
+        this.#throttles.grantExtra(frame.topic, Math.min(frame.number, this.#inbox.spareBytesOf(this.origin)))
+        return this.flushSoon()
       case FRAME.deadline:
         return this.deadlines.read(frame, this.context.environment.now())
       case FRAME.cancel:

@@ -62,6 +62,14 @@ export class Throttles {
     this.#changed.add(throttle)
   }
 
+  /** A sender repeats its request, so one that meets an unsent grant can be ignored. */
+  grantExtra(topic: string, bytes: number): void {
+    const throttle = this.#throttles.get(topic)
+    if (throttle?.grant !== 0) return
+    throttle.grant = bytes
+    this.#changed.add(throttle)
+  }
+
   onSaturated(topic: string): void {
     const throttle = this.#throttles.get(topic)
     if (throttle === undefined) return

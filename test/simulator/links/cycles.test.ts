@@ -1,6 +1,6 @@
 /** Handlers with `concurrency` that publish to each other make progress in a simulation too. */
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { type TestContext, test } from 'node:test'
 import type { Message } from 'folkmoot'
 import { simulate } from 'folkmoot/simulator'
 
@@ -84,6 +84,7 @@ test('uses all of its concurrency once a cycle moves again', async (t) => {
 })
 
 for (const [jobs, parts, bytes] of [
+  [2, 40, 65_536],
   [4, 40, 65_536],
   [150, 2, 16_384],
 ])
@@ -108,8 +109,8 @@ for (const [jobs, parts, bytes] of [
     assert.equal(stored, jobs * parts)
   })
 
-test('uses the room that an overfull cycle gets back', async (t) => {
-  const [parts, handlerMs, concurrency] = [20, 200, 4]
+/** Two members split a job for each other twice. With this budget, the queue of a cycle is full at 9 MiB. */
+async function overfullCycle(t: TestContext, parts: number, bytes: number, concurrency: number) {
   const logger = { debug() {}, info() {}, warn() {}, error() {} }
   const sim = await simulate({ nodes: 2, options: { messagingMemoryLimit: 32 * 2 ** 20, logger } })
   t.after(() => sim.end())
@@ -118,13 +119,24 @@ test('uses the room that an overfull cycle gets back', async (t) => {
     const send = (payload: Uint8Array) =>
       cluster.publish(`step ${1 - i}`, payload, { name: sim.nodes[1 - i].name })
     const split = async ({ payload }: Message) => {
-      await new Promise((resolve) => setTimeout(resolve, handlerMs))
-      if (payload[0]++ === 2) return void finishedParts[i]++
-      for (let part = 0; part < parts; part++) await send(payload)
+      await new Promise((resolve) => setTimeout(resolve, 200))
+      if (payload[0]++ === 2) finishedParts[i] += 1
+      else for (let part = 0; part < parts; part++) await send(payload)
     }
     cluster.subscribe(`step ${i}`, split, { concurrency })
-    void send(new Uint8Array(30_000))
+    void send(new Uint8Array(bytes))
   }
+  return { sim, finishedParts }
+}
+
+test('loses nothing in a cycle that needs more than its queues, if the subscribers have memory', async (t) => {
+  const { sim, finishedParts } = await overfullCycle(t, 7, 300_000, 1)
+  await sim.advance('29s')
+  assert.deepEqual(finishedParts, [49, 49])
+})
+
+test('uses the room that an overfull cycle gets back', async (t) => {
+  const { sim, finishedParts } = await overfullCycle(t, 20, 30_000, 4)
   await sim.until(() => Math.min(...finishedParts) > 0, '10m')
   assert.ok(Math.max(...finishedParts) < 120, `one member has stood still: ${finishedParts} parts`)
 })

@@ -11,9 +11,9 @@ const SINK = { name: 'n3', topic: 'store' }
 /** A topic then drops messages at 8 MiB. */
 const SMALL_BUDGET = { messagingMemoryLimit: 32 * 2 ** 20 }
 
-async function scene(t: TestContext, options: ClusterOptions = {}) {
+async function scene(t: TestContext, options: ClusterOptions = {}, nodes = 3) {
   const logger = { debug() {}, info() {}, warn() {}, error() {} }
-  const sim = await simulate({ nodes: 3, options: { ...options, logger } })
+  const sim = await simulate({ nodes, options: { ...options, logger } })
   t.after(() => sim.end())
   const stages = sim.nodes.map(({ cluster }) => pipelineStage(cluster))
   const [source, middle, sink] = stages
@@ -22,7 +22,7 @@ async function scene(t: TestContext, options: ClusterOptions = {}) {
     await sim.until(() => sink.figures().consumed === count || hasLost(), '10m')
     assert.equal(sink.figures().consumed, count)
   }
-  return { sim, source, middle, sink, assertAllArrive }
+  return { sim, stages, source, middle, sink, assertAllArrive }
 }
 
 function assertUsualQueue(mebibytes: number): void {
@@ -136,3 +136,21 @@ for (const ending of ['drain', 'leave'] as const)
     await sim.settled(cluster.shutdown())
     await assertAllArrive(published)
   })
+
+test('keeps memory for other publishers while many workers drain toward one paused subscriber', async (t) => {
+  const { sim, source, sink, stages } = await scene(t, SMALL_BUDGET, 13)
+  const workers = stages.slice(3)
+  let received = 0
+  sim.nodes[2].cluster.subscribe('news', () => void received++)
+  sink.consume(SINK.topic, { ms: 25_000 })
+  for (const [i, worker] of workers.entries()) {
+    worker.runJobs(MIDDLE.topic, SINK, 50, 128 * KiB)
+    void source.produce({ ...MIDDLE, name: `n${i + 4}` }, 2, 0)
+  }
+  await sim.advance('6s')
+  for (const worker of workers) worker.stop().catch(() => undefined)
+  await sim.advance('8s')
+  await sim.settled(source.produce({ ...SINK, topic: 'news' }, 5, 200 * KiB))
+  await sim.advance('2s')
+  assert.equal(received, 5)
+})
