@@ -187,7 +187,7 @@ export class CycleBreaker {
 
   #makeRoom(stall: Stall, waiter: Waiter): void {
     const stalledTopic = stall.topic
-    const { wait, outbox, chain } = waiter
+    const { wait, outbox } = waiter
     const { topic, stillTicks } = wait.lane
     const spareBytes = outbox.spareBytes(CYCLE_QUEUE_SHARE)
     if (isInCycle(stalledTopic, waiter)) {
@@ -196,7 +196,7 @@ export class CycleBreaker {
       else if (!outbox.releaseOverfull(wait)) offerSurplus(waiter.link, topic, wait.lane.surplusBytes)
     } else if (stillTicks >= LAST_RESORT_TICKS) {
       releaseAsLastResort(stalledTopic, waiter)
-    } else if (stillTicks >= STALL_TICKS && chain.possible >= CYCLE_LENGTH) {
+    } else if (isInPossibleCycle(stall, waiter)) {
       this.#growPossibleCycle(stalledTopic, waiter, spareBytes)
     } else if (mayHideCycle(stall, wait)) {
       this.#triedTopics.set(stalledTopic, 0)
@@ -226,6 +226,12 @@ function stepOf(handlerTopic: string, topic: string): string {
 
 function isInCycle(stalledTopic: string, { wait, chain }: Waiter): boolean {
   return wait.handlerTopic === stalledTopic && chain.certain >= CYCLE_LENGTH
+}
+
+function isInPossibleCycle({ ticks }: Stall, { wait: { lane }, chain }: Waiter): boolean {
+  if (lane.stillTicks >= STALL_TICKS) return chain.possible >= CYCLE_LENGTH
+  // A member whose tick came first may have made room, and moved this queue. Both need room to work in parallel.
+  return ticks === STALL_TICKS && lane.ticksSinceCycleReport <= 1 && lane.stillTicks <= 1
 }
 
 /**

@@ -110,10 +110,14 @@ for (const [jobs, parts, bytes] of [
   })
 
 /** Two members split a job for each other twice. With this budget, the queue of a cycle is full at 9 MiB. */
-async function overfullCycle(t: TestContext, parts: number, bytes: number, concurrency: number) {
+async function splitJobs(t: TestContext, parts: number, bytes: number, concurrency: number) {
   const logger = { debug() {}, info() {}, warn() {}, error() {} }
   const sim = await simulate({ nodes: 2, options: { messagingMemoryLimit: 32 * 2 ** 20, logger } })
   t.after(() => sim.end())
+  // The first message starts a member's ticks, and real members do not tick at the same moment.
+  sim.nodes[0].cluster.subscribe('early', () => undefined)
+  void sim.nodes[0].cluster.publish('early', '', { name: sim.nodes[0].name })
+  await sim.advance(150)
   const finishedParts = [0, 0]
   for (const [i, { cluster }] of sim.nodes.entries()) {
     const send = (payload: Uint8Array) =>
@@ -130,13 +134,20 @@ async function overfullCycle(t: TestContext, parts: number, bytes: number, concu
 }
 
 test('loses nothing in a cycle that needs more than its queues, if the subscribers have memory', async (t) => {
-  const { sim, finishedParts } = await overfullCycle(t, 7, 300_000, 1)
+  const { sim, finishedParts } = await splitJobs(t, 7, 300_000, 1)
   await sim.advance('29s')
   assert.deepEqual(finishedParts, [49, 49])
 })
 
 test('uses the room that an overfull cycle gets back', async (t) => {
-  const { sim, finishedParts } = await overfullCycle(t, 20, 30_000, 4)
+  const { sim, finishedParts } = await splitJobs(t, 20, 30_000, 4)
   await sim.until(() => Math.min(...finishedParts) > 0, '10m')
   assert.ok(Math.max(...finishedParts) < 120, `one member has stood still: ${finishedParts} parts`)
+})
+
+test('gives room to both members of a cycle, so that they keep working in parallel', async (t) => {
+  const { sim, finishedParts } = await splitJobs(t, 15, 9_000, 1)
+  // The 241 calls of each member take 48 s.
+  await sim.advance('53s')
+  assert.deepEqual(finishedParts, [225, 225])
 })
