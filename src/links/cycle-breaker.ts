@@ -12,7 +12,13 @@
  */
 import { BoundedSet } from '../util/bounded-map.ts'
 import type { Link } from './connection/link.ts'
-import { CYCLE_QUEUE_SHARE, type LinkOutbox, NO_HANDLER, type PublisherWait } from './connection/outbox.ts'
+import {
+  CYCLE_QUEUE_SHARE,
+  type Lane,
+  type LinkOutbox,
+  NO_HANDLER,
+  type PublisherWait,
+} from './connection/outbox.ts'
 import type { LinkContext, Stall } from './context.ts'
 import { FRAME, STALL_TICKS, TICK_INTERVAL_MS } from './frames/protocol.ts'
 import { CYCLE_LENGTH, type WaitChain, writeWaitChain } from './frames/wait-chain.ts'
@@ -40,6 +46,8 @@ const MIN_STEP_CHAIN_LENGTH = CYCLE_LENGTH - 4
 /** The oldest step is forgotten, and is found again at its next deadlock. */
 const MAX_CYCLE_STEPS = 1_024
 
+type StalledTopic = Pick<Stall, 'topic' | 'ticks'>
+
 interface Waiter {
   readonly wait: PublisherWait
   readonly outbox: LinkOutbox
@@ -53,8 +61,8 @@ export class CycleBreaker {
   readonly #sender: Sender
   /** The steps of known cycles: the topic of a handler, and a topic that it publishes to. */
   readonly #steps = new BoundedSet<string>(MAX_CYCLE_STEPS)
-  /** The topics that have had a trial, each with the ticks since its backlog ended, up to `STUCK_TICKS`. */
-  readonly #triedTopics = new Map<string, number>()
+  /** The topics whose handlers have got room, each with the ticks since its backlog ended, up to `STUCK_TICKS`. */
+  readonly #releasedTopics = new Map<string, number>()
   /** As of the last tick. */
   #stalls: readonly Stall[] = []
   #willReport = false
@@ -76,10 +84,11 @@ export class CycleBreaker {
       this.#context.scopeHandlers(stall.topic)
       if (waiters.some(({ wait }) => isProgressOf(stall, wait))) stall.caller.onSlow(stall.topic)
       for (const waiter of waiters) this.#makeRoom(stall, waiter)
+      if (waiters.some(({ wait }) => wait.lane.wasRaised)) this.#releasedTopics.set(stall.topic, 0)
     }
     if (this.#steps.size > 0) this.#releaseKnownSteps(stalls)
-    if (this.#triedTopics.size > 0) this.#continueTrials(stalls)
-    if (this.#sender.isEnding) this.#offerSurpluses()
+    if (this.#releasedTopics.size > 0) this.#makeRoomForLastCalls(stalls)
+    if (this.#context.environment.now() >= this.#sender.offersSurplusAt) this.#offerSurpluses()
   }
 
   /** Passes a receiver's report on without waiting for a tick, since it must go round a cycle several times. */
@@ -112,27 +121,23 @@ export class CycleBreaker {
     }
   }
 
-  /** A trial can let the last call of a backlog start, and a topic without a backlog has no stall. */
-  #continueTrials(backlogs: readonly Stall[]): void {
+  /** Room can let the last call of a backlog start, and a topic without a backlog has no stall. */
+  #makeRoomForLastCalls(backlogs: readonly Stall[]): void {
     const byHandler = this.#waitersByHandler()
     const backlogged = new Set(backlogs.map(({ topic }) => topic))
-    for (const [topic, lastTicks] of this.#triedTopics) {
+    for (const [topic, lastTicks] of this.#releasedTopics) {
       const ticks = backlogged.has(topic) ? 0 : lastTicks + 1
-      if (ticks < STUCK_TICKS) this.#triedTopics.set(topic, ticks)
-      else this.#triedTopics.delete(topic)
+      if (ticks < STUCK_TICKS) this.#releasedTopics.set(topic, ticks)
+      else this.#releasedTopics.delete(topic)
       if (ticks < STALL_TICKS) continue
-      for (const waiter of byHandler.get(topic) ?? []) {
-        if (waiter.wait.lane.stillTicks >= LAST_RESORT_TICKS) releaseAsLastResort(topic, waiter)
-        else if (mayHideCycle({ topic, ticks }, waiter.wait)) releaseHiddenCycle(topic, waiter)
-      }
+      for (const waiter of byHandler.get(topic) ?? []) this.#makeRoom({ topic, ticks }, waiter)
     }
   }
 
-  /** The room that was made here must not cause a drain to miss its deadline. */
+  /** The room that was made here must not cost messages when a drain or a leave runs out of time. */
   #offerSurpluses(): void {
     for (const { ledger, link } of this.#sender.peers)
-      for (const { topic, surplusBytes } of ledger.outbox.throttledLanes)
-        offerSurplus(link, topic, surplusBytes)
+      for (const lane of ledger.outbox.throttledLanes) if (lane.wasRaised) offerSurplus(link, lane)
   }
 
   /** Tells the sender of each stalled topic its chain. Returns the publishers that may be its handlers. */
@@ -185,7 +190,7 @@ export class CycleBreaker {
     if (handlerTopic === lane.topic) lane.leadsBack = true
   }
 
-  #makeRoom(stall: Stall, waiter: Waiter): void {
+  #makeRoom(stall: StalledTopic, waiter: Waiter): void {
     const stalledTopic = stall.topic
     const { wait, outbox } = waiter
     const { topic, stillTicks } = wait.lane
@@ -193,15 +198,12 @@ export class CycleBreaker {
     if (isInCycle(stalledTopic, waiter)) {
       this.#addStep(stalledTopic, wait)
       if (outbox.hasRoomForCycle(topic, stalledTopic)) outbox.release(wait, 0)
-      else if (!outbox.releaseOverfull(wait)) offerSurplus(waiter.link, topic, wait.lane.surplusBytes)
+      else if (!outbox.releaseOverfull(wait)) offerSurplus(waiter.link, wait.lane)
     } else if (stillTicks >= LAST_RESORT_TICKS) {
-      releaseAsLastResort(stalledTopic, waiter)
+      if (spareBytes > 0) releaseWithLaterCalls(stalledTopic, waiter, spareBytes)
     } else if (isInPossibleCycle(stall, waiter)) {
       this.#growPossibleCycle(stalledTopic, waiter, spareBytes)
-    } else if (mayHideCycle(stall, wait)) {
-      this.#triedTopics.set(stalledTopic, 0)
-      releaseHiddenCycle(stalledTopic, waiter)
-    }
+    } else if (mayHideCycle(stall, wait)) releaseHiddenCycle(stalledTopic, waiter)
   }
 
   #growPossibleCycle(stalledTopic: string, waiter: Waiter, spareBytes: number): void {
@@ -228,7 +230,7 @@ function isInCycle(stalledTopic: string, { wait, chain }: Waiter): boolean {
   return wait.handlerTopic === stalledTopic && chain.certain >= CYCLE_LENGTH
 }
 
-function isInPossibleCycle({ ticks }: Stall, { wait: { lane }, chain }: Waiter): boolean {
+function isInPossibleCycle({ ticks }: StalledTopic, { wait: { lane }, chain }: Waiter): boolean {
   if (lane.stillTicks >= STALL_TICKS) return chain.possible >= CYCLE_LENGTH
   // A member whose tick came first may have made room, and moved this queue. Both need room to work in parallel.
   return ticks === STALL_TICKS && lane.ticksSinceCycleReport <= 1 && lane.stillTicks <= 1
@@ -238,10 +240,7 @@ function isInPossibleCycle({ ticks }: Stall, { wait: { lane }, chain }: Waiter):
  * No report shows a cycle through a lock or an HTTP call. In such a cycle, the handlers and their queue
  * stop and move together. If one of them has moved without the other, the subscriber is merely slow.
  */
-function mayHideCycle(
-  { topic, ticks }: Pick<Stall, 'topic' | 'ticks'>,
-  { handlerTopic, lane }: PublisherWait,
-): boolean {
+function mayHideCycle({ topic, ticks }: StalledTopic, { handlerTopic, lane }: PublisherWait): boolean {
   if (lane.stillTicks < STALL_TICKS + TRIAL_BACKOFF_TICKS * lane.trials) return false
   const earlierTicks = ticks - lane.stillTicks
   if (lane.hasMoved) return earlierTicks === 0
@@ -263,13 +262,8 @@ function releaseHiddenCycle(stalledTopic: string, waiter: Waiter): void {
   releaseWithLaterCalls(stalledTopic, waiter, Math.min(spareBytes, extraBytes))
 }
 
-function releaseAsLastResort(stalledTopic: string, waiter: Waiter): void {
-  const spareBytes = waiter.outbox.spareBytes(CYCLE_QUEUE_SHARE)
-  if (spareBytes > 0) releaseWithLaterCalls(stalledTopic, waiter, spareBytes)
-}
-
 /** Asks the receiver to take messages before its handlers are ready for them. It takes what it has memory for. */
-function offerSurplus(link: Link | undefined, topic: string, bytes: number): void {
+function offerSurplus(link: Link | undefined, { topic, bytes }: Lane): void {
   if (bytes > 0 && link?.supports('waitChains')) link.send(FRAME.surplus, bytes, topic)
 }
 

@@ -15,6 +15,8 @@ const SEND_TIMEOUT_MS = 10_000
 const FLUSH_TIMEOUT_MS = 1_000
 /** How long a drain pauses publishers. Those that do not await `publish()` never stop. */
 const MAX_PAUSE = { roundTrips: 4, ms: 3_000 } as const
+/** How long before the time runs out subscribers are asked to take extended queues. A drain has yet to leave. */
+const SURPLUS_OFFER_LEAD_MS = { drain: 4_000, leave: 1_000 } as const
 const POLL_INTERVAL_MS = 5
 const MAX_DESCRIBED_LOSSES = 5
 
@@ -54,9 +56,16 @@ export class Ending {
     return printable(texts.join('; '))
   }
 
+  /** A drain has begun. An earlier offer would only move work to subscribers, which may be the next to end. */
+  planSurplusOffer(deadlineMs: number): void {
+    const delayMs = Math.max(deadlineMs / 2, deadlineMs - SURPLUS_OFFER_LEAD_MS.drain)
+    this.#sender.offersSurplusAt = this.#context.environment.now() + delayMs
+  }
+
   /** Resolves when no receiver that makes progress has queued messages, or after 10 s. */
   sendQueued(): Promise<void> {
-    this.#sender.isEnding = true
+    const delayMs = SEND_TIMEOUT_MS - SURPLUS_OFFER_LEAD_MS.leave
+    this.#sender.offersSurplusAt = this.#context.environment.now() + delayMs
     const isDone = () =>
       !this.#sender.peers.some(({ isUnreachable, ledger }) => !isUnreachable && ledger.outbox.isMoving)
     return this.#until(isDone, SEND_TIMEOUT_MS)
@@ -81,7 +90,6 @@ export class Ending {
 
   /** Resolves when the handlers are done with all that has arrived until now. */
   handled(): Promise<void> {
-    this.#sender.isEnding = true
     const { calls } = this.#receiver.inbox
     return this.#until(() => {
       while (calls.at(-1)?.isDone) calls.pop()

@@ -83,12 +83,13 @@ test('uses all of its concurrency once a cycle moves again', async (t) => {
   assert.equal(handled, 2 * calls)
 })
 
-for (const [jobs, parts, bytes] of [
+for (const [jobs, parts, bytes, when = ''] of [
+  [4, 40, 65_536, ', during a drain'],
   [2, 40, 65_536],
   [4, 40, 65_536],
   [150, 2, 16_384],
-])
-  test(`finishes ${jobs} jobs of ${parts} parts whose cycle leads through a lock`, async (t) => {
+] as const)
+  test(`finishes ${jobs} jobs of ${parts} parts whose cycle leads through a lock${when}`, async (t) => {
     const sim = await simulate({ nodes: 2 })
     t.after(() => sim.end())
     const [a, b] = sim.nodes.map(({ cluster }) => cluster)
@@ -105,7 +106,9 @@ for (const [jobs, parts, bytes] of [
     a.subscribe('job', locked(split), { concurrency: 1 })
     b.subscribe('part', locked(store), { concurrency: 1 })
     for (let job = 0; job < jobs; job++) void b.publish('job')
-    await sim.advance('10s')
+    await sim.advance('1s')
+    if (when !== '') a.drain().catch(() => undefined)
+    await sim.advance('9s')
     assert.equal(stored, jobs * parts)
   })
 

@@ -142,15 +142,25 @@ test('keeps memory for other publishers while many workers drain toward one paus
   const workers = stages.slice(3)
   let received = 0
   sim.nodes[2].cluster.subscribe('news', () => void received++)
-  sink.consume(SINK.topic, { ms: 25_000 })
+  sink.consume(SINK.topic, { ms: 28_000 })
   for (const [i, worker] of workers.entries()) {
     worker.runJobs(MIDDLE.topic, SINK, 50, 128 * KiB)
     void source.produce({ ...MIDDLE, name: `n${i + 4}` }, 2, 0)
   }
   await sim.advance('6s')
   for (const worker of workers) worker.stop().catch(() => undefined)
-  await sim.advance('8s')
+  await sim.advance('18s')
   await sim.settled(source.produce({ ...SINK, topic: 'news' }, 5, 200 * KiB))
   await sim.advance('2s')
   assert.equal(received, 5)
+})
+
+test('leaves its subscriber only the usual backlog after a drain that has had enough time', async (t) => {
+  const { sim, source, middle, sink } = await scene(t)
+  sink.consume(SINK.topic, { ms: 150, except: { from: 0, to: 1, ms: 7_000 } })
+  middle.runJobs(MIDDLE.topic, SINK, 40, 64 * KiB)
+  void source.produce(MIDDLE, 2, 0)
+  await sim.advance('7s')
+  assert.equal(await sim.settled(middle.stop()), 'done')
+  assert.ok(sink.figures().consumed >= 60, `${sink.figures().consumed} were consumed`)
 })

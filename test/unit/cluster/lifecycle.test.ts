@@ -83,6 +83,7 @@ function setUp(t: TestContext, durations: Record<string, number> = {}) {
             (name) => [name, slow(name)],
           ),
         ),
+        planSurplusOffer: () => undefined,
         waitsOnlyForUnreachable: false,
         mayLackSince: () => results.mayLack,
         describeLossesSince: () => '',
