@@ -11,6 +11,7 @@
  *     certain    from now on, these handlers may fill half of the queue, and other publishers may not
  */
 import { BoundedSet } from '../util/bounded-map.ts'
+import { NEVER } from '../util/time.ts'
 import type { Link } from './connection/link.ts'
 import {
   CYCLE_QUEUE_SHARE,
@@ -63,6 +64,8 @@ export class CycleBreaker {
   readonly #steps = new BoundedSet<string>(MAX_CYCLE_STEPS)
   /** The topics whose handlers have got room, each with the ticks since its backlog ended, up to `STUCK_TICKS`. */
   readonly #releasedTopics = new Map<string, number>()
+  /** The queues whose extra room has used up time of a drain or a leave. */
+  readonly #lateLanes = new WeakSet<Lane>()
   /** As of the last tick. */
   #stalls: readonly Stall[] = []
   #willReport = false
@@ -88,7 +91,7 @@ export class CycleBreaker {
     }
     if (this.#steps.size > 0) this.#releaseKnownSteps(stalls)
     if (this.#releasedTopics.size > 0) this.#makeRoomForLastCalls(stalls)
-    if (this.#context.environment.now() >= this.#sender.offersSurplusAt) this.#offerSurpluses()
+    if (this.#sender.offersSurplusAt !== NEVER) this.#offerSurpluses()
   }
 
   /** Passes a receiver's report on without waiting for a tick, since it must go round a cycle several times. */
@@ -136,8 +139,13 @@ export class CycleBreaker {
 
   /** The room that was made here must not cost messages when a drain or a leave runs out of time. */
   #offerSurpluses(): void {
+    const isDue = this.#context.environment.now() >= this.#sender.offersSurplusAt
     for (const { ledger, link } of this.#sender.peers)
-      for (const lane of ledger.outbox.throttledLanes) if (lane.wasRaised) offerSurplus(link, lane)
+      for (const lane of ledger.outbox.throttledLanes) {
+        if (lane.wasRaised) this.#lateLanes.add(lane)
+        // To repeat the offer for a queue of the usual length would end the backpressure.
+        if (isDue && this.#lateLanes.delete(lane)) offerSurplus(link, lane)
+      }
   }
 
   /** Tells the sender of each stalled topic its chain. Returns the publishers that may be its handlers. */

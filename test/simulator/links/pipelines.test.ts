@@ -164,3 +164,21 @@ test('leaves its subscriber only the usual backlog after a drain that has had en
   assert.equal(await sim.settled(middle.stop()), 'done')
   assert.ok(sink.figures().consumed >= 60, `${sink.figures().consumed} were consumed`)
 })
+
+test('keeps the backpressure of a loop during a drain, long after a trial', async (t) => {
+  const { sim, source, middle, sink } = await scene(t)
+  const { cluster } = sim.nodes[1]
+  let published = 0
+  const loop = async () => {
+    for (; ; published++) await cluster.publish(SINK.topic, new Uint8Array(64 * KiB), { name: SINK.name })
+  }
+  sink.consume(SINK.topic, { ms: 200, except: { from: 0, to: 1, ms: 7_000 } })
+  middle.runJobs(MIDDLE.topic, SINK, 40, 64 * KiB)
+  void source.produce(MIDDLE, 2, 0)
+  await sim.advance('8s')
+  loop().catch(() => undefined)
+  await sim.advance('30s')
+  await sim.settled(cluster.drain())
+  const unhandled = 80 + published - sink.figures().consumed
+  assert.ok(unhandled < 40, `${unhandled} messages are unhandled`)
+})
