@@ -33,10 +33,24 @@ const LONG_FIRST_TURN = [
 export const ACCEPTED_DIFFERENCES: readonly AcceptedDifference[] = [
   {
     rows: /^messages\/cycle\//,
-    figures: ['seconds to finish', 'seconds to drain', 'peak queue in MiB', 'MiB queued for a slow consumer'],
+    figures: [
+      'seconds to finish',
+      'seconds to drain',
+      'seconds to drain to a slow consumer',
+      'peak queue in MiB',
+      'MiB queued for a slow consumer',
+    ],
     than: '0.7.0',
     measured: 'cycle/calm: 5.1 / 61 / 1.0 s, with 7.0 / 7.1 / 1.2 MiB',
     reason: 'A cycle gets its room only once it is confirmed, so that pipelines lose nothing.',
+  },
+  {
+    rows: /^messages\/cycle\/.*drain$/,
+    figures: ['handled messages'],
+    than: '0.7.0',
+    measured:
+      'cycle/pause-drain with handlers of 8 s: 398 / 324 / 449 of 482 when all three miss the deadline',
+    reason: 'The same: a cycle that recovers more slowly has done less when a drain ends it.',
   },
   {
     rows: /^messages\/cycle\//,
@@ -47,9 +61,10 @@ export const ACCEPTED_DIFFERENCES: readonly AcceptedDifference[] = [
   },
   {
     rows: /^messages\//,
-    figures: ['MiB queued for a slow consumer'],
+    figures: ['MiB queued for a slow consumer', 'seconds to drain to a slow consumer'],
     than: '0.6.0',
-    measured: 'streamed-response/restart with handlers of 31 s: 16 / 1.1 / 32 MiB',
+    measured:
+      'streamed-response/restart with handlers of 31 s: 16 / 1.1 / 32 MiB. pipeline/pause-drain after a pause of 31 s: 16 / 4.4 / 17 s',
     reason: 'A queue that stands still may be part of a cycle that the links cannot see.',
   },
   {

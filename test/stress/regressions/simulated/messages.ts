@@ -10,7 +10,7 @@ import type { Played } from './player.ts'
 const SAMPLE_INTERVAL_MS = 250
 /** What is pending after this time without progress, beyond the handlers' own time, counts as lost. */
 const MAX_STANDSTILL_MS = 120_000
-/** The queue of such a consumer is a figure of its own, so that its accepted difference hides no other. */
+/** The queue of such a consumer has figures of its own, so that its accepted difference hides no other. */
 const SLOW_CONSUMER = { handlerMs: 1_000, pauseMs: 25_000 }
 
 interface History {
@@ -109,7 +109,8 @@ export async function playMessages(
       // A build that loses messages has less to do, so its time and its queue are no measure.
       'seconds to finish': work.pending.size === 0 ? (work.lastHandledAt - startedAt) / 1_000 : undefined,
       'unfinished drains': drained && Number(!drained.isDone),
-      'seconds to drain': drained && drained.durationMs / 1_000,
+      [isSlowConsumer ? 'seconds to drain to a slow consumer' : 'seconds to drain']:
+        drained && drained.durationMs / 1_000,
       [isSlowConsumer ? 'MiB queued for a slow consumer' : 'peak queue in MiB']:
         lost === 0 ? peakBytes / 2 ** 20 : undefined,
     }
