@@ -42,6 +42,7 @@ const CASES: readonly (readonly [string, Changes, Treatment])[] = [
   ['that verdict without a long suspicion', { ...RELIABLE, isSuspicionEstablished: false }, 'check'],
   ['that verdict about a new process', { ...RELIABLE, isNewProcess: true }, 'check'],
   ['that verdict about a contested name', { ...RELIABLE, isNameContested: true }, 'check'],
+  ['that verdict as a response', { ...RELIABLE, isResponse: true }, 'check'],
   ['stress in a large cluster', STRESSED, 'suspect'],
   ['stress in a small cluster', { isUnderStress: true }, 'check'],
   ['stress and a credible accuser', { ...STRESSED, isAccuserCredible: true }, 'check'],

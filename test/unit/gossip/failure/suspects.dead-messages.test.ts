@@ -201,3 +201,17 @@ test('takes a doubtful report as a suspicion when only the slowest of many suspe
   lone.receive(alive({ incarnation: 2, name: 'm1', port: 1 }))
   assertFailureOfM2(lone, dead('m2', 1, 'm3'), 'its suspicion')
 })
+
+test('judges a response to another member by the accuser that it names', () => {
+  const lone = amongManySuspects()
+  lone.receive(alive({ incarnation: 2, name: 'm40', port: 40 }))
+  assertFailureOfM2(lone, oldVerdict('m2', 1, 'm40', 'm39'), 'its suspicion')
+})
+
+test('applies a report while it is late, if no refutation has been slow', () => {
+  const lone = amongManySuspects()
+  lone.newEvents()
+  lone.gossip.context.lateness.addDelay(300)
+  lone.receive(dead('m2', 1, 'other'))
+  assert.deepEqual(lone.events, ['failed m2 failed'])
+})
