@@ -9,6 +9,8 @@
  *     hidden     the timing suggests a cycle. If small trials confirm it, the queue may fill up to half, once
  *     possible   the queue grows a little in each tick, until it moves again
  *     certain    from now on, these handlers may fill half of the queue, and other publishers may not
+ *
+ * The receiver is asked to take such a queue if a certain cycle has no room left, or a drain has no time left.
  */
 import { BoundedSet } from '../util/bounded-map.ts'
 import { NEVER } from '../util/time.ts'

@@ -15,6 +15,8 @@
  *     `skipsLoneRequests`   a burst, or late and       no requests about unconfirmed suspicions
  *                           many suspects
  *
+ * Doubtful deaths also stay suspicions while refutations are slow: see `suspicion.ts`.
+ *
  * Two sizes of a cluster matter. Both count the members that are alive or suspected, with this one:
  *
  *     above 16   `sharesChecks`     only some members check a suspect, and the others rely on them
