@@ -82,10 +82,11 @@ export const ACCEPTED_DIFFERENCES: readonly AcceptedDifference[] = [
     reason: 'The same: 0.7.0 often does not detect the partition, and so has nothing to correct.',
   },
   {
-    rows: /^membership\/(starved\/zone-lost|thrashing\/third-crashes)$/,
+    rows: /^membership\/(starved\/zone-lost|thrashing\/(third-crashes|freeze-all))$/,
     figures: ['seconds until right'],
     than: '0.6.0',
-    measured: 'starved/zone-lost: 17 / 12 / 39 s; thrashing/third-crashes: 66 / 49 / 63 s',
+    measured:
+      'starved/zone-lost: 17 / 12 / 39 s; thrashing/third-crashes: 66 / 49 / 63 s; thrashing/freeze-all: 64 / 50 / 122 s',
     reason:
       'A late member sends less, and waits longer the larger its cluster is, which prevents false failures.',
   },
