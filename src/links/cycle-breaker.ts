@@ -15,13 +15,7 @@
 import { BoundedSet } from '../util/bounded-map.ts'
 import { NEVER } from '../util/time.ts'
 import type { Link } from './connection/link.ts'
-import {
-  CYCLE_QUEUE_SHARE,
-  type Lane,
-  type LinkOutbox,
-  NO_HANDLER,
-  type PublisherWait,
-} from './connection/outbox.ts'
+import { CYCLE_QUEUE_SHARE, type LinkOutbox, NO_HANDLER, type PublisherWait } from './connection/outbox.ts'
 import type { LinkContext, Stall } from './context.ts'
 import { FRAME, STALL_TICKS, TICK_INTERVAL_MS } from './frames/protocol.ts'
 import { CYCLE_LENGTH, type WaitChain, writeWaitChain } from './frames/wait-chain.ts'
@@ -49,6 +43,7 @@ const MIN_STEP_CHAIN_LENGTH = CYCLE_LENGTH - 4
 /** The oldest step is forgotten, and is found again at its next deadlock. */
 const MAX_CYCLE_STEPS = 1_024
 
+type Lane = PublisherWait['lane']
 type StalledTopic = Pick<Stall, 'topic' | 'ticks'>
 
 interface Waiter {
