@@ -15,7 +15,8 @@
  *
  * A scan lists all interfaces, which takes milliseconds on a host with many containers. So it runs
  * every second only while the member waits for an address. At rest the watch looks up the route to its
- * own address, and scans when that changes, when a probe is lost, and once a minute.
+ * own address, and scans when that changes, when a probe is lost, and once a minute. While this host
+ * holds a seed's floating IP, each poll scans.
  */
 import { createSocket } from 'node:dgram'
 import { isIPv6 } from 'node:net'
@@ -24,6 +25,7 @@ import { isAddressFixed, isUnspecified } from '../../src/options/addresses.ts'
 import { assertSelfAllowed } from '../../src/options/admission.ts'
 import type { Settings } from '../../src/options/options.ts'
 import { clearTimeout, date, setTimeout } from '../../src/system/timers.ts'
+import { parseAddress } from '../../src/wire/address.ts'
 import { isLoopback, scopeOf } from '../../src/wire/networks.ts'
 import { addressFor, interfaceOf, type Machine, unzoned } from './address-choice.ts'
 import {
@@ -86,6 +88,8 @@ export class AddressWatch {
   #reselectedAt = 0
   /** The route's source at the last scan, if that has found nothing to wait for. */
   #sourceAtRest: string | undefined
+  /** Whether another address of this host is a seed, which must be dialed once it has moved away. */
+  #hasFloatingSeed = false
   #scanning: Promise<void> | undefined
   #timer: NodeJS.Timeout | undefined
 
@@ -152,7 +156,8 @@ export class AddressWatch {
   async poll(): Promise<void> {
     const now = this.#machine.now()
     const isAtRest = this.#sourceAtRest !== undefined && Math.abs(now - this.#scannedAt) < MAX_REST_MS
-    if (!isAtRest || this.#machine.sourceFor(this.#watchedIp) !== this.#sourceAtRest) return this.scan()
+    if (!isAtRest || this.#hasFloatingSeed || this.#machine.sourceFor(this.#watchedIp) !== this.#sourceAtRest)
+      return this.scan()
     this.#seenAt = now
   }
 
@@ -208,6 +213,13 @@ export class AddressWatch {
     const isMissing = isExpected && interfaceOf(ip, machine.interfaces) === undefined
     const isAwaited = this.#isProvisional && (bindName !== undefined || !this.#isFixed)
     if (!isMissing && !isAwaited && ip === this.#watchedIp) this.#sourceAtRest = source
+    // Behind a NAT, the ordinary address of this host is not the advertised one either.
+    this.#hasFloatingSeed = source === ip && this.#ownSeedIps().some((seedIp) => seedIp !== ip)
+  }
+
+  #ownSeedIps(): string[] {
+    const seedIps = (this.#settings.rejoin?.seeds ?? []).map((seed) => parseAddress(seed)?.ip)
+    return (this.#boundIps ?? []).filter((ip) => seedIps.includes(ip) && !isLoopback(ip))
   }
 
   async #verifyAdvertised(machine: Machine, now: number): Promise<void> {

@@ -209,3 +209,16 @@ test('lists the interfaces at most once a second for lost probes', async () => {
   machine.watch.onLoss()
   assert.equal(machine.listings, 1)
 })
+
+test('notices at the next poll that a floating seed has moved away, and then rests', async () => {
+  const fixed = { eth0: '10.0.0.3', lo: '127.0.0.1' }
+  const rejoin = { seeds: ['10.0.0.100:7946', '10.0.0.3', '127.0.0.1'] }
+  const machine = new MadeUpMachine({ ...fixed, vip: '10.0.0.100' }, '10.0.0.3', { rejoin })
+  await machine.check(5)
+  machine.addresses = fixed
+  await machine.check(1)
+  assert.ok(machine.besides.includes('10.0.0.3') && !machine.besides.includes('10.0.0.100'))
+  machine.listings = 0
+  await machine.check(30)
+  assert.equal(machine.listings, 0)
+})
