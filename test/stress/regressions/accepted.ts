@@ -45,14 +45,6 @@ export const ACCEPTED_DIFFERENCES: readonly AcceptedDifference[] = [
     reason: 'A cycle gets its room only once it is confirmed, so that pipelines lose nothing.',
   },
   {
-    rows: /^messages\/cycle\/.*drain$/,
-    figures: ['handled messages'],
-    than: '0.7.0',
-    measured:
-      'cycle/pause-drain with handlers of 8 s: 398 / 324 / 449 of 482 when all three miss the deadline',
-    reason: 'The same: a cycle that recovers more slowly has done less when a drain ends it.',
-  },
-  {
     rows: /^messages\/cycle\//,
     figures: ['peak queue in MiB'],
     than: '0.6.0',

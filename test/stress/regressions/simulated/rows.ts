@@ -11,15 +11,6 @@ import { PROGRAMS } from './message-programs.ts'
 import { DISTURBANCES } from './messages.ts'
 import type { Controls, Played } from './player.ts'
 
-/**
- * A deadlocked cycle has published few of its messages when the deadline cuts it off, and so loses few.
- * Where a release loses messages too, the work that was done is therefore compared instead.
- */
-const DRAINED_CYCLE = {
-  'lost messages': { factor: 1, margin: Number.POSITIVE_INFINITY, keepsZero: true },
-  'handled messages': { factor: 1.1, margin: 1, isHigherBetter: true },
-} as const
-
 function messageTolerances(name: string): Row['tolerances'] {
   const always = {
     // When a deadline cuts off a drain, chance decides whether one more message has fitted into the window.
@@ -33,7 +24,6 @@ function messageTolerances(name: string): Row['tolerances'] {
       'unfinished drains': { factor: 1, margin: 0 },
       'seconds to drain': { factor: 1.25, margin: 2 },
       'seconds to drain to a slow consumer': { factor: 1.25, margin: 2 },
-      ...(name.startsWith('cycle/') && DRAINED_CYCLE),
     }
   if (name.endsWith('restart'))
     return {

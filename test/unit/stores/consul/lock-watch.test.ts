@@ -192,7 +192,6 @@ test('notices a release that came before its call joined the poll', async (t) =>
 test('limits its reads while other names change all the time', async (t) => {
   const { store, time, change, wait } = await setUp(t, 6, 1_000)
   await wait()
-  store.requests.length = 0
   store.responseChars = 0
   for (let n = 0; n < 100; n++) {
     change('set', [`other-${n}`])
