@@ -208,7 +208,7 @@ export class CycleBreaker {
       if (spareBytes > 0) releaseWithLaterCalls(stalledTopic, waiter, spareBytes)
     } else if (isInPossibleCycle(stall, waiter)) {
       this.#growPossibleCycle(stalledTopic, waiter, spareBytes)
-    } else if (mayHideCycle(stall, wait)) releaseHiddenCycle(stalledTopic, waiter)
+    } else if (mayHideCycle(stall, wait)) releaseHiddenCycle(stalledTopic, waiter, spareBytes - wait.bytes)
   }
 
   #growPossibleCycle(stalledTopic: string, waiter: Waiter, spareBytes: number): void {
@@ -238,7 +238,7 @@ function isInCycle(stalledTopic: string, { wait, chain }: Waiter): boolean {
 function isInPossibleCycle({ ticks }: StalledTopic, { wait: { lane }, chain }: Waiter): boolean {
   if (lane.stillTicks >= STALL_TICKS) return chain.possible >= CYCLE_LENGTH
   // A member whose tick came first may have made room, and moved this queue. Both need room to work in parallel.
-  return ticks === STALL_TICKS && lane.ticksSinceCycleReport <= 1 && lane.stillTicks <= 1
+  return lane.ticksSinceCycle <= 1 && (ticks === STALL_TICKS || lane.stillTicksInCycle >= STALL_TICKS)
 }
 
 /**
@@ -254,9 +254,8 @@ function mayHideCycle({ topic, ticks }: StalledTopic, { handlerTopic, lane }: Pu
   return earlierTicks >= -1 && (handlerTopic === topic || earlierTicks <= STALL_TICKS)
 }
 
-function releaseHiddenCycle(stalledTopic: string, waiter: Waiter): void {
-  const { lane, bytes } = waiter.wait
-  const spareBytes = waiter.outbox.spareBytes(CYCLE_QUEUE_SHARE) - bytes
+function releaseHiddenCycle(stalledTopic: string, waiter: Waiter, spareBytes: number): void {
+  const { lane } = waiter.wait
   const isConfirmed = lane.hasMoved && lane.trials >= MIN_TRIALS
   const totalBytes = isConfirmed ? Number.POSITIVE_INFINITY : TRIAL_BYTES.at(lane.trials)
   if (spareBytes <= 0 || totalBytes === undefined) return

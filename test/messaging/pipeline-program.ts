@@ -4,10 +4,11 @@ import { addressOf, LOAD_TOLERANT } from '../support/local.ts'
 import { pipelineStage } from '../support/pipeline-stage.ts'
 import { serveCalls } from '../support/processes/child-process.ts'
 
-const [nodeName, ...seeds] = process.argv.slice(2)
+const [nodeName, options, ...seeds] = process.argv.slice(2)
 const logger = { debug() {}, info() {}, warn() {}, error: console.error }
 const cluster = await Cluster.create({
   ...LOAD_TOLERANT,
+  ...JSON.parse(options),
   nodeName,
   bind: '127.0.0.1:0',
   threads: 'none',

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { fork } from 'node:child_process'
 import { describe, type TestContext, test } from 'node:test'
+import type { ClusterOptions } from 'folkmoot'
 import { eventually } from '../support/eventually.ts'
 import { Calls, kill, killAtExit } from '../support/processes/child-process.ts'
 import type { PipelineFunctions } from './pipeline-program.ts'
@@ -11,9 +12,13 @@ type Stage = Calls<PipelineFunctions>
 const MIDDLE = { name: 'middle', topic: 'work' }
 const SINK = { name: 'sink', topic: 'store' }
 
-async function startStages(t: TestContext): Promise<Stage[]> {
+async function startStages(t: TestContext, options: ClusterOptions = {}): Promise<Stage[]> {
   const start = async (name: string, ...seeds: string[]): Promise<Stage> => {
-    const child = fork(new URL('./pipeline-program.js', import.meta.url), [name, ...seeds])
+    const child = fork(new URL('./pipeline-program.js', import.meta.url), [
+      name,
+      JSON.stringify(options),
+      ...seeds,
+    ])
     killAtExit(child)
     t.after(() => kill(child))
     const stage = new Calls<PipelineFunctions>(child, name)
@@ -54,5 +59,14 @@ describe('a pipeline of three processes', { concurrency: 2 }, () => {
     assert.ok(queuedMiB < 1.1, `${queuedMiB} MiB are queued`)
     assert.equal(await middle.call('stop', 120_000), 'done')
     await assertAllArrive(sink, 850)
+  })
+
+  test('loses nothing if two stages form a cycle that needs more room than their queues have', async (t) => {
+    const [, middle, sink] = await startStages(t, { messagingMemoryLimit: 32 * 2 ** 20 })
+    const splitting = { parts: 7, ms: 200, concurrency: 1 }
+    await middle.call('split', MIDDLE.topic, SINK, splitting)
+    await sink.call('split', SINK.topic, MIDDLE, splitting)
+    await Promise.all([middle.call('produce', SINK, 1, 300_000), sink.call('produce', MIDDLE, 1, 300_000)])
+    for (const stage of [middle, sink]) await assertAllArrive(stage, 49)
   })
 })

@@ -14,6 +14,13 @@ export interface Pace {
   readonly except?: { readonly from: number; readonly to: number; readonly ms: number }
 }
 
+export interface Splitting {
+  readonly parts: number
+  /** What each call takes before it publishes. */
+  readonly ms: number
+  readonly concurrency: number
+}
+
 export function pipelineStage(cluster: Cluster) {
   const figures = { consumed: 0, losses: 0, queuedMiB: 0, peakMiB: 0 }
   cluster.on('messages-lost', () => figures.losses++)
@@ -36,6 +43,15 @@ export function pipelineStage(cluster: Cluster) {
       serve(topic, () => produce(output, count, bytes)),
     forward: (topic: string, output: Output, concurrency = 1): void =>
       serve(topic, ({ payload }) => send(output, payload), concurrency),
+    /** Splits each job into parts, and each of those again. Only the last parts count as consumed. */
+    split: (topic: string, output: Output, { parts, ms, concurrency }: Splitting): void => {
+      const handle = async ({ payload }: Message): Promise<void> => {
+        if (ms > 0) await sleep(ms)
+        if (payload[0]++ === 2) figures.consumed += 1
+        else for (let part = 0; part < parts; part++) await send(output, payload)
+      }
+      serve(topic, handle, concurrency)
+    },
     consume: (topic: string, { ms, except }: Pace): void =>
       serve(topic, async () => {
         const { consumed } = figures

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import type { Message } from 'folkmoot'
 import { simulate } from 'folkmoot/simulator'
+import { pipelineStage, type Splitting } from '../../support/pipeline-stage.ts'
 
 test('finishes jobs that go round a cycle twice, while a publisher keeps feeding it', async (t) => {
   const [jobs, hops] = [1_200, 4]
@@ -27,25 +28,6 @@ test('finishes jobs that go round a cycle twice, while a publisher keeps feeding
   assert.equal(finished, jobs)
 })
 
-test('finishes a cycle that needs more than half of its queues, before its handlers count as stuck', async (t) => {
-  const parts = 11
-  const sim = await simulate({ nodes: 2, options: { messagingMemoryLimit: 32 * 2 ** 20 } })
-  t.after(() => sim.end())
-  let handled = 0
-  for (const [i, { cluster }] of sim.nodes.entries()) {
-    const send = (payload: Uint8Array) =>
-      cluster.publish(`step ${1 - i}`, payload, { name: sim.nodes[1 - i].name })
-    const split = async ({ payload }: Message) => {
-      if (payload[0]++ < 2) for (let part = 0; part < parts; part++) await send(payload)
-      handled += 1
-    }
-    cluster.subscribe(`step ${i}`, split, { concurrency: 1 })
-    void send(new Uint8Array(65_536))
-  }
-  await sim.advance('10s')
-  assert.equal(handled, 2 * (1 + parts + parts ** 2))
-})
-
 test('finishes a cycle that leads through a request, before that times out', async (t) => {
   const parts = 40
   const sim = await simulate({ nodes: 2 })
@@ -60,27 +42,6 @@ test('finishes a cycle that leads through a request, before that times out', asy
   void b.publish('job')
   await sim.advance('4s')
   assert.equal(answered, parts)
-})
-
-test('uses all of its concurrency once a cycle moves again', async (t) => {
-  const [parts, handlerMs, concurrency] = [16, 700, 4]
-  const sim = await simulate({ nodes: 2 })
-  t.after(() => sim.end())
-  let handled = 0
-  for (const [i, { cluster }] of sim.nodes.entries()) {
-    const send = (payload: Uint8Array) =>
-      cluster.publish(`step ${1 - i}`, payload, { name: sim.nodes[1 - i].name })
-    const split = async ({ payload }: Message) => {
-      await new Promise((resolve) => setTimeout(resolve, handlerMs))
-      if (payload[0]++ < 2) for (let part = 0; part < parts; part++) await send(payload)
-      handled += 1
-    }
-    cluster.subscribe(`step ${i}`, split, { concurrency })
-    void send(new Uint8Array(100_000))
-  }
-  const calls = 1 + parts + parts ** 2
-  await sim.advance((2 * calls * handlerMs) / concurrency)
-  assert.equal(handled, 2 * calls)
 })
 
 for (const [jobs, parts, bytes, when = ''] of [
@@ -112,45 +73,90 @@ for (const [jobs, parts, bytes, when = ''] of [
     assert.equal(stored, jobs * parts)
   })
 
-/** Two members split a job for each other twice. With this budget, the queue of a cycle is full at 9 MiB. */
-async function splitJobs(t: TestContext, parts: number, bytes: number, concurrency: number) {
+/** With this budget, the queue of a cycle is full at 9 MiB. */
+const SMALL_BUDGET = 32 * 2 ** 20
+const OVERFULL = { parts: 7, bytes: 300_000, ms: 200, concurrency: 1, budget: SMALL_BUDGET }
+
+/** Two members split a job for each other twice. */
+async function splitJobs(t: TestContext, work: Splitting & { bytes: number; budget?: number }, skewMs = 150) {
   const logger = { debug() {}, info() {}, warn() {}, error() {} }
-  const sim = await simulate({ nodes: 2, options: { messagingMemoryLimit: 32 * 2 ** 20, logger } })
+  const sim = await simulate({ nodes: 2, options: { messagingMemoryLimit: work.budget, logger } })
   t.after(() => sim.end())
   // The first message starts a member's ticks, and real members do not tick at the same moment.
   sim.nodes[0].cluster.subscribe('early', () => undefined)
   void sim.nodes[0].cluster.publish('early', '', { name: sim.nodes[0].name })
-  await sim.advance(150)
-  const finishedParts = [0, 0]
-  for (const [i, { cluster }] of sim.nodes.entries()) {
-    const send = (payload: Uint8Array) =>
-      cluster.publish(`step ${1 - i}`, payload, { name: sim.nodes[1 - i].name })
-    const split = async ({ payload }: Message) => {
-      await new Promise((resolve) => setTimeout(resolve, 200))
-      if (payload[0]++ === 2) finishedParts[i] += 1
-      else for (let part = 0; part < parts; part++) await send(payload)
-    }
-    cluster.subscribe(`step ${i}`, split, { concurrency })
-    void send(new Uint8Array(bytes))
+  await sim.advance(skewMs)
+  const start = (i: number) => {
+    const stage = pipelineStage(sim.nodes[i].cluster)
+    const output = { name: sim.nodes[1 - i].name, topic: `step ${1 - i}` }
+    stage.split(`step ${i}`, output, work)
+    void stage.produce(output, 1, work.bytes)
+    return stage
   }
-  return { sim, finishedParts }
+  const stages = [start(0), start(1)]
+  return { sim, stages, start, finishedParts: () => stages.map((stage) => stage.figures().consumed) }
 }
 
-test('loses nothing in a cycle that needs more than its queues, if the subscribers have memory', async (t) => {
-  const { sim, finishedParts } = await splitJobs(t, 7, 300_000, 1)
-  await sim.advance('29s')
-  assert.deepEqual(finishedParts, [49, 49])
+test('finishes a cycle that needs more than half of its queues, before its handlers count as stuck', async (t) => {
+  const { sim, finishedParts } = await splitJobs(t, { ...OVERFULL, parts: 11, bytes: 65_536, ms: 0 }, 0)
+  await sim.advance('10s')
+  assert.deepEqual(finishedParts(), [121, 121])
 })
+
+test('uses all of its concurrency once a cycle moves again', async (t) => {
+  const [parts, ms, concurrency] = [16, 700, 4]
+  const { sim, finishedParts } = await splitJobs(t, { parts, bytes: 100_000, ms, concurrency }, 0)
+  const calls = 1 + parts + parts ** 2
+  await sim.advance((2 * calls * ms) / concurrency)
+  assert.deepEqual(finishedParts(), [256, 256])
+})
+
+test('loses nothing in a cycle that needs more than its queues, if the subscribers have memory', async (t) => {
+  const { sim, finishedParts } = await splitJobs(t, OVERFULL)
+  await sim.advance('29s')
+  assert.deepEqual(finishedParts(), [49, 49])
+})
+
+for (const atMs of [4_000, 6_000, 8_000]) {
+  test(`finishes an overfull cycle that has a partition after ${atMs} ms, and reports any loss`, async (t) => {
+    const { sim, stages } = await splitJobs(t, OVERFULL)
+    await sim.advance(atMs)
+    sim.partition([sim.nodes[0]])
+    await sim.advance(600)
+    sim.heal()
+    await sim.advance('29s')
+    // A silent subscriber does not pace its publishers, so a full queue can drop the parts of a job.
+    for (const { consumed, losses } of stages.map((stage) => stage.figures()))
+      assert.ok(consumed >= (losses > 0 ? 42 : 49), `${consumed} parts, and ${losses} reports`)
+  })
+
+  test(`finishes the job of a member that restarts ${atMs} ms into an overfull cycle`, async (t) => {
+    const { sim, start, finishedParts } = await splitJobs(t, OVERFULL)
+    await sim.advance(atMs)
+    sim.nodes[1].kill()
+    await sim.nodes[1].restart()
+    await sim.advance('20s')
+    const [before] = finishedParts()
+    start(1)
+    await sim.advance('20s')
+    assert.equal(finishedParts()[0], before + 49)
+  })
+}
 
 test('uses the room that an overfull cycle gets back', async (t) => {
-  const { sim, finishedParts } = await splitJobs(t, 20, 30_000, 4)
-  await sim.until(() => Math.min(...finishedParts) > 0, '10m')
-  assert.ok(Math.max(...finishedParts) < 120, `one member has stood still: ${finishedParts} parts`)
+  const { sim, finishedParts } = await splitJobs(t, { ...OVERFULL, parts: 20, bytes: 30_000, concurrency: 4 })
+  await sim.until(() => Math.min(...finishedParts()) > 0, '10m')
+  assert.ok(Math.max(...finishedParts()) < 120, `one member has stood still: ${finishedParts()} parts`)
 })
 
-test('gives room to both members of a cycle, so that they keep working in parallel', async (t) => {
-  const { sim, finishedParts } = await splitJobs(t, 15, 9_000, 1)
-  // The 241 calls of each member take 48 s.
-  await sim.advance('53s')
-  assert.deepEqual(finishedParts, [225, 225])
-})
+for (const [work, seconds] of [
+  // Without any wait, the calls of each member take 48, 133 and 77 s.
+  [{ parts: 15, bytes: 9_000, ms: 200, concurrency: 1, budget: SMALL_BUDGET }, 53],
+  [{ parts: 11, bytes: 33_574, ms: 1_003, concurrency: 1 }, 138],
+  [{ parts: 15, bytes: 27_628, ms: 7_723, concurrency: 32 }, 80],
+] as const)
+  test(`gives room to both members of a cycle, so that handlers of ${work.ms} ms work in parallel`, async (t) => {
+    const { sim, finishedParts } = await splitJobs(t, work)
+    await sim.advance(seconds * 1_000)
+    assert.deepEqual(finishedParts(), [work.parts ** 2, work.parts ** 2])
+  })
