@@ -62,11 +62,11 @@ export class Throttles {
     this.#changed.add(throttle)
   }
 
-  /** A sender repeats its request, so one that meets an unsent grant can be ignored. */
+  /** Offers that arrive before the grant was sent are about the same queue, so they do not add up. */
   grantExtra(topic: string, bytes: number): void {
     const throttle = this.#throttles.get(topic)
-    if (throttle?.grant !== 0) return
-    throttle.grant = bytes
+    if (throttle === undefined) return
+    throttle.grant = Math.max(throttle.grant, bytes)
     this.#changed.add(throttle)
   }
 

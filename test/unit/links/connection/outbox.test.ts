@@ -260,3 +260,17 @@ for (const [when, prepare] of Object.entries<(ledger: Ledger) => void>({
     assert.equal(ledger.takeStatement(1), FRAME.gap)
     assert.ok(ledger.lastLossAt < clock.now)
   })
+
+test('grants an offered queue once, also beside a grant that has yet to be sent', () => {
+  const throttles = new Throttles()
+  for (let i = 0; i < 2; i++) throttles.onQueued('t', 0)
+  throttles.fill(new Batch(MiB))
+  throttles.onDequeued('t', 70)
+  for (const topic of ['t', 't', 'not throttled']) throttles.grantExtra(topic, 5_000)
+  const batch = new Batch(MiB)
+  throttles.fill(batch)
+  assert.deepEqual(
+    batch.pieces.map((piece) => numberOf(Buffer.from(piece))),
+    [5_000],
+  )
+})
