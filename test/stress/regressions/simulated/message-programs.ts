@@ -108,6 +108,8 @@ export class Work {
 export interface MessageProgram {
   /** The sizes of the first history, which are the same with every seed. */
   readonly typical: Sizes
+  /** For a program that a drain does not stop: how many messages it has if none is lost. */
+  readonly totalMessages?: (sizes: Sizes) => number
   /** The code of each member. The last one pauses and restarts, and the one before it drains. */
   readonly members: readonly ((cluster: Cluster, work: Work) => void)[]
 }
@@ -118,14 +120,17 @@ const PARTS: Sizes = { ...ROWS, count: 1_200, bytes: 128 * 1_024 }
 const JOBS = 3
 const SMALL = { bytes: 100 }
 
+const partsPerJob = ({ count }: Sizes): number => Math.floor(Math.sqrt(count / 2))
+
 /** Splits each job into parts for the other member, two levels deep. */
 const splitter =
   (from: string, to: string) =>
   (cluster: Cluster, work: Work): void =>
     work.subscribe(cluster, from, work.sizes.concurrency, async (depth) => {
       await work.store()
-      const parts = depth < 2 ? Math.floor(Math.sqrt(work.sizes.count / 2)) : 0
-      await work.repeat(parts, () => work.publish(cluster, to, { depth: depth + 1 }), 0)
+      const parts = depth < 2 ? partsPerJob(work.sizes) : 0
+      // If jobs skipped their parts during a drain, a deadlocked cycle would seem to lose nothing.
+      for (let part = 0; part < parts; part++) await work.publish(cluster, to, { depth: depth + 1 })
     })
 
 export const PROGRAMS: Readonly<Record<string, MessageProgram>> = {
@@ -182,6 +187,7 @@ export const PROGRAMS: Readonly<Record<string, MessageProgram>> = {
   },
   cycle: {
     typical: { count: 400, bytes: 64 * 1_024, handlerMs: 1, concurrency: 4, gapMs: 0 },
+    totalMessages: (sizes) => 2 * (1 + partsPerJob(sizes) + partsPerJob(sizes) ** 2),
     members: [
       (cluster, work) =>
         work.produce(1, () => Promise.all(['left', 'right'].map((topic) => work.publish(cluster, topic)))),

@@ -65,7 +65,7 @@ export async function playMessages(
   { row, seed, index }: HistoryKey,
 ): Promise<Played> {
   const [, program, disturbance] = row.split('/')
-  const { typical, members } = PROGRAMS[program]
+  const { typical, members, totalMessages } = PROGRAMS[program]
   const draws = new Draws(row, seed, index)
   const sizes = index === 0 ? typical : drawSizes(draws)
   const pauseMs = index === 0 ? 3_000 : draws.magnitude([500, 60_000])
@@ -97,7 +97,9 @@ export async function playMessages(
     for (const step of DISTURBANCES[disturbance]) await step(history)
     await finish(history)
     const lostInKill = [...work.pending.keys()].filter((id) => id < history.firstSafeId).length
-    const lost = work.pending.size - lostInKill
+    // A job that a drain has cut off also loses the parts that it has yet to publish.
+    const unpublished = history.drain && totalMessages ? totalMessages(sizes) - work.sent : 0
+    const lost = work.pending.size - lostInKill + unpublished
     // A drain is short if the queue that it would have waited for was dropped before it.
     const drained = history.drain?.isDone && work.pending.size > 0 ? undefined : history.drain
     const pausedMs = work.pausedUntil > 0 ? pauseMs : 0
