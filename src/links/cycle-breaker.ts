@@ -16,9 +16,9 @@ import { BoundedSet } from '../util/bounded-map.ts'
 import { NEVER } from '../util/time.ts'
 import type { Link } from './connection/link.ts'
 import { CYCLE_QUEUE_SHARE, type LinkOutbox, NO_HANDLER, type PublisherWait } from './connection/outbox.ts'
-import type { LinkContext, Stall } from './context.ts'
+import type { LinkContext, Stall, StalledCall } from './context.ts'
 import { FRAME, STALL_TICKS, TICK_INTERVAL_MS } from './frames/protocol.ts'
-import { CYCLE_LENGTH, type WaitChain, writeWaitChain } from './frames/wait-chain.ts'
+import { CYCLE_LENGTH, NO_CHAIN, type WaitChain, writeWaitChain } from './frames/wait-chain.ts'
 import { STUCK_TICKS } from './receiving/stuck-topics.ts'
 import type { Sender } from './sending/sender.ts'
 
@@ -40,6 +40,8 @@ const GUESS_QUEUE_SHARE = 1 / 4
 const HANDLER_LEAD_BYTES = 2 * 2 ** 20
 /** The first release ends the count, so the other steps of the cycle are recognized a little earlier. */
 const MIN_STEP_CHAIN_LENGTH = CYCLE_LENGTH - 4
+/** For this long after a possible cycle, its extra room may be the reason why a drain is late. */
+const CYCLE_BACKLOG_TICKS = 120
 /** The oldest step is forgotten, and is found again at its next deadlock. */
 const MAX_CYCLE_STEPS = 1_024
 
@@ -63,6 +65,8 @@ export class CycleBreaker {
   readonly #releasedTopics = new Map<string, number>()
   /** The queues whose extra room has used up time of a drain or a leave. */
   readonly #lateLanes = new WeakSet<Lane>()
+  /** The calls that may be waiting in `publish()`. They stay here if a loop beside them ends. */
+  readonly #possiblePublishers = new WeakSet<StalledCall>()
   /** As of the last tick. */
   #stalls: readonly Stall[] = []
   #willReport = false
@@ -139,7 +143,7 @@ export class CycleBreaker {
     const isDue = this.#context.environment.now() >= this.#sender.offersSurplusAt
     for (const { ledger, link } of this.#sender.peers)
       for (const lane of ledger.outbox.throttledLanes) {
-        if (lane.wasRaised) this.#lateLanes.add(lane)
+        if (lane.wasRaised || hasCycleBacklog(lane)) this.#lateLanes.add(lane)
         // To repeat the offer for a queue of the usual length would end the backpressure.
         if (isDue && this.#lateLanes.delete(lane)) offerSurplus(link, lane)
       }
@@ -155,7 +159,7 @@ export class CycleBreaker {
       if (startedAt <= slowSince) slowRequestAt = Math.max(slowRequestAt ?? startedAt, startedAt)
     return this.#stalls.map((stall) => {
       const own = byHandler.get(stall.topic)
-      const waiters = own ?? byHandler.get(NO_HANDLER) ?? []
+      const waiters = own ?? this.#unscopedWaiters(stall, byHandler.get(NO_HANDLER))
       // No report shows what a request waits for. One that is older than the running calls is not theirs.
       const mayAwaitRequest =
         own === undefined &&
@@ -173,6 +177,18 @@ export class CycleBreaker {
       stall.caller.onWaiting(stall.topic, writeWaitChain({ possible, certain }))
       return [stall, waiters]
     })
+  }
+
+  /**
+   * A handler that waits adds to the number of waiting publishers. If that number is the same as before the
+   * stalled calls, they are probably loops of the application, and their chains do not continue here.
+   */
+  #unscopedWaiters(stall: Stall, waiters: Waiter[] = []): Waiter[] {
+    const calls = waiters.length === 0 ? [] : stall.runningCalls()
+    for (const call of calls)
+      if (call.waitsAtStart !== this.#context.unscopedWaits) this.#possiblePublishers.add(call)
+    if (calls.length === 0 || calls.some((call) => this.#possiblePublishers.has(call))) return waiters
+    return waiters.map((waiter) => ({ ...waiter, chain: NO_CHAIN }))
   }
 
   #waitersByHandler(): Map<string, Waiter[]> {
@@ -264,6 +280,11 @@ function releaseHiddenCycle(stalledTopic: string, waiter: Waiter, spareBytes: nu
   lane.trials += 1
   lane.hasMoved = false
   releaseWithLaterCalls(stalledTopic, waiter, Math.min(spareBytes, extraBytes))
+}
+
+/** The handlers of a possible cycle also have to work off the room that its other members have got. */
+function hasCycleBacklog({ ticksSinceCycle, waits }: Lane): boolean {
+  return ticksSinceCycle < CYCLE_BACKLOG_TICKS && !waits?.has(NO_HANDLER)
 }
 
 /** Asks the receiver to take messages before its handlers are ready for them. It takes what it has memory for. */

@@ -216,6 +216,8 @@ export class Call {
   isDone = false
   /** Whether its handlers run in the `handlerScope`. */
   isScoped = false
+  /** The `unscopedWaits` of the process before its handlers were called. */
+  waitsAtStart = 0
   /** The subscriptions that wanted it when it entered a backlog. */
   subscriberCount = 0
   detached: DetachedCall | undefined

@@ -67,6 +67,7 @@ export class RunningCalls {
     const { text, payload } = call.frame
     const last = subscribers.length - 1
     call.isScoped = this.scopedTopics.size > 0 && this.scopedTopics.has(call.frame.topic)
+    call.waitsAtStart = this.#context.unscopedWaits
     // Each handler may change its payload, so each gets a copy, except that the last one gets the original.
     for (let i = 0; i <= last; i++)
       this.#invoke(subscribers[i], call, text ?? (i === last ? payload : payload.slice()), now)

@@ -1,9 +1,10 @@
 /** A slow handler is not a deadlock: publishers that await `publish()` keep their backpressure, and lose nothing. */
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
+import { promiseHooks } from 'node:v8'
 import type { ClusterOptions } from 'folkmoot'
 import { simulate } from 'folkmoot/simulator'
-import { pipelineStage } from '../../support/pipeline-stage.ts'
+import { pipelineStage, sleep } from '../../support/pipeline-stage.ts'
 
 const KiB = 1024
 const MIDDLE = { name: 'n2', topic: 'work' }
@@ -57,10 +58,38 @@ test('gets its backpressure back after a pause that has looked like a cycle', as
   const { sim, middle, sink, assertAllArrive } = await scene(t)
   sink.consume(SINK.topic, { ms: 100, except: { from: 20, to: 21, ms: 3_000 } })
   middle.forward(MIDDLE.topic, SINK)
-  await sim.settled(sink.produce(MIDDLE, 200, 128 * KiB))
+  // A publisher that begins to wait during the pause could be the paused handler.
+  await sim.settled(sink.produce(MIDDLE, 21, 0))
+  await sim.until(() => sink.figures().consumed === 20)
+  await sim.settled(sink.produce(MIDDLE, 179, 128 * KiB))
+  assert.ok(sink.figures().peakMiB > 2, 'the pause has not looked like a cycle')
   assertUsualQueue(middle.figures().queuedMiB)
   assertUsualQueue(sink.figures().queuedMiB)
   await assertAllArrive(200)
+})
+
+for (const [what, except] of [
+  ['one pause', { from: 20, to: 21, ms: 5_000 }],
+  ['many slow calls', { from: 20, to: 40, ms: 2_000 }],
+] as const)
+  test(`keeps the backpressure of a process that sends jobs and collects results, through ${what}`, async (t) => {
+    const { middle, sink, assertAllArrive } = await scene(t)
+    sink.consume(SINK.topic, { ms: 100, except })
+    middle.forward(MIDDLE.topic, SINK)
+    void sink.produce(MIDDLE, 200, 64 * KiB)
+    await assertAllArrive(200)
+    for (const stage of [middle, sink]) assertUsualQueue(stage.figures().peakMiB)
+  })
+
+test('keeps the backpressure of two processes that replicate to each other, and pause together', async (t) => {
+  const { middle, sink, assertAllArrive } = await scene(t)
+  const pace = { ms: 100, except: { from: 20, to: 21, ms: 3_000 } }
+  sink.consume(SINK.topic, pace)
+  middle.consume(MIDDLE.topic, pace)
+  void sink.produce(MIDDLE, 200, 64 * KiB)
+  void middle.produce(SINK, 200, 64 * KiB)
+  await assertAllArrive(200)
+  for (const stage of [middle, sink]) assertUsualQueue(stage.figures().peakMiB)
 })
 
 test('keeps the backpressure of a slow topic while another topic of the publisher is stalled', async (t) => {
@@ -181,4 +210,37 @@ test('keeps the backpressure of a loop during a drain, long after a trial', asyn
   await sim.settled(cluster.drain())
   const unhandled = 80 + published - sink.figures().consumed
   assert.ok(unhandled < 40, `${unhandled} messages are unhandled`)
+})
+
+test('drains a worker without a loss, long after its dispatcher has looked like a cycle', async (t) => {
+  const { sim, middle, sink } = await scene(t)
+  let [jobs, results] = [0, 0]
+  const collect = () => sleep(results++ % 20 === 5 ? 4_000 : 60)
+  sim.nodes[2].cluster.subscribe(SINK.topic, collect, { concurrency: 1 })
+  middle.forward(MIDDLE.topic, SINK)
+  const dispatch = async () => {
+    for (const endsAt = sim.now + 5_000; sim.now < endsAt; await sleep(10)) {
+      jobs += 1
+      await sink.produce(MIDDLE, 1, 64 * KiB)
+    }
+  }
+  void dispatch()
+  await sim.advance('5s')
+  assert.equal(await sim.settled(middle.stop()), 'done')
+  await sim.advance('1m')
+  assert.equal(results, jobs)
+})
+
+test('keeps no promise for each message of a publisher that never waits for a slow subscriber', async (t) => {
+  const { sim, sink } = await scene(t)
+  const publish = (bytes: number) =>
+    sim.nodes[0].cluster.publish(SINK.topic, new Uint8Array(bytes), { name: SINK.name })
+  sink.consume(SINK.topic, { ms: 1_000 })
+  for (let i = 0; i < 50; i++) void publish(128 * KiB)
+  await sim.advance('2s')
+  let pending = 0
+  const stop = promiseHooks.createHook({ init: () => void pending++, settled: () => void pending-- })
+  for (let i = 0; i < 1_000; i++) void publish(10)
+  stop()
+  assert.ok(pending < 10, `${pending} promises are pending`)
 })
