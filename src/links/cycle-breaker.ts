@@ -63,7 +63,7 @@ export class CycleBreaker {
   readonly #steps = new BoundedSet<string>(MAX_CYCLE_STEPS)
   /** The topics whose handlers have got room, each with the ticks since its backlog ended, up to `STUCK_TICKS`. */
   readonly #releasedTopics = new Map<string, number>()
-  /** The queues whose extra room has used up time of a drain or a leave. */
+  /** The queues whose extra room, or whose handlers' backlog, has used up time of a drain or a leave. */
   readonly #lateLanes = new WeakSet<Lane>()
   /** The calls that may be waiting in `publish()`. They stay here if a loop beside them ends. */
   readonly #possiblePublishers = new WeakSet<StalledCall>()
@@ -92,7 +92,7 @@ export class CycleBreaker {
     }
     if (this.#steps.size > 0) this.#releaseKnownSteps(stalls)
     if (this.#releasedTopics.size > 0) this.#makeRoomForLastCalls(stalls)
-    if (this.#sender.offersSurplusAt !== NEVER) this.#offerSurpluses()
+    if (this.#sender.offersSurplusAt !== NEVER) this.#offerSurpluses(stalls)
   }
 
   /** Passes a receiver's report on without waiting for a tick, since it must go round a cycle several times. */
@@ -139,7 +139,7 @@ export class CycleBreaker {
   }
 
   /** The room that was made here must not cost messages when a drain or a leave runs out of time. */
-  #offerSurpluses(): void {
+  #offerSurpluses(backlogs: readonly Stall[]): void {
     const isDue = this.#context.environment.now() >= this.#sender.offersSurplusAt
     for (const { ledger, link } of this.#sender.peers)
       for (const lane of ledger.outbox.throttledLanes) {
@@ -147,6 +147,20 @@ export class CycleBreaker {
         // To repeat the offer for a queue of the usual length would end the backpressure.
         if (isDue && this.#lateLanes.delete(lane)) offerSurplus(link, lane)
       }
+    // A leave does not wait for handlers, so its subscriber may not wait for the extra work either.
+    if (isDue && this.#sender.isDraining) this.#noteForwardedLanes(backlogs)
+  }
+
+  /** A handler that is still forwarding a backlog this late would lose the rest of it at the deadline. */
+  #noteForwardedLanes(backlogs: readonly Stall[]): void {
+    const byHandler = this.#waitersByHandler()
+    const mayWait = (call: StalledCall): boolean =>
+      !call.isScoped && call.waitsAtStart < this.#context.unscopedWaits
+    for (const { topic, ticks, runningCalls } of backlogs) {
+      const waiters = byHandler.get(topic) ?? (runningCalls().some(mayWait) ? byHandler.get(NO_HANDLER) : [])
+      // A call that is older than its wait may be a long job, which would only publish more.
+      for (const { wait } of waiters ?? []) if (ticks <= wait.ticks) this.#lateLanes.add(wait.lane)
+    }
   }
 
   /** Tells the sender of each stalled topic its chain. Returns the publishers that may be its handlers. */

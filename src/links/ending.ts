@@ -58,6 +58,7 @@ export class Ending {
 
   /** A drain has begun. An earlier offer would only move work to subscribers, which may be the next to end. */
   planSurplusOffer(deadlineMs: number): void {
+    this.#sender.isDraining = true
     const delayMs = deadlineMs - Math.min(deadlineMs / 5, SURPLUS_OFFER_LEAD_MS.drain)
     this.#sender.offersSurplusAt = this.#context.environment.now() + delayMs
   }

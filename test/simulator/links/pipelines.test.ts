@@ -244,3 +244,12 @@ test('keeps no promise for each message of a publisher that never waits for a sl
   stop()
   assert.ok(pending < 10, `${pending} promises are pending`)
 })
+
+test('loses nothing if the middle stage has more to forward than the last one handles during a drain', async (t) => {
+  const { sim, source, middle, sink, assertAllArrive } = await scene(t)
+  sink.consume(SINK.topic, { ms: 270 })
+  middle.forward(MIDDLE.topic, SINK)
+  await sim.settled(source.produce(MIDDLE, 300, 18_500))
+  assert.equal(await sim.settled(middle.stop()), 'done')
+  await assertAllArrive(300)
+})
