@@ -95,6 +95,14 @@ const LONG_RUNNING = [
   'cluster/lifecycle/drain-and-signals',
 ]
 
+/** In a release run, these files have deadlines and limits that a machine without spare CPU time misses. */
+const ALONE_IN_RELEASE = [
+  'bench/upgraded-cluster',
+  'consul/lost-server',
+  'consul/many-names',
+  'etcd/lost-server',
+]
+
 export function isStage(name: string): name is Stage {
   return Object.hasOwn(STAGES, name)
 }
@@ -113,4 +121,8 @@ export function isLongRunning(file: string): boolean {
 /** Only `npm run test:release` runs these files. */
 export function isForRelease(file: string): boolean {
   return file.includes('.release.test.')
+}
+
+export function runsAloneInRelease(file: string): boolean {
+  return ALONE_IN_RELEASE.some((start) => file.startsWith(start))
 }
