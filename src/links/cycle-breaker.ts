@@ -11,6 +11,7 @@
  *     certain    from now on, these handlers may fill half of the queue, and other publishers may not
  *
  * The receiver is asked to take such a queue if a certain cycle has no room left, or a drain has no time left.
+ * Such a drain also offers the queues of handlers that are still forwarding a backlog.
  */
 import { BoundedSet } from '../util/bounded-map.ts'
 import { NEVER } from '../util/time.ts'
