@@ -67,18 +67,20 @@ export const ACCEPTED_DIFFERENCES: readonly AcceptedDifference[] = [
     reason: 'A small cluster whose members run late detects failures as fast as in 0.6.0.',
   },
   {
-    rows: /^membership\/((busy|starved|thrashing)\/short|thrashing\/long)-split/,
+    rows: /^membership\/((busy|hiccups|starved|thrashing)\/short|thrashing\/long)-split/,
     figures: ['seconds until right'],
     than: '0.7.0',
-    measured: 'busy/short-split: 3.1 / 3.3 / 1.3 s; thrashing/long-split: 15 / 24 / 4.1 s',
+    measured:
+      'busy/short-split: 3.1 / 3.3 / 1.3 s; hiccups/short-split: 1.7 / 2.5 / 0.9 s; thrashing/long-split: 15 / 24 / 4.1 s',
     reason: 'The same: 0.7.0 often does not detect the partition, and so has nothing to correct.',
   },
   {
-    rows: /^membership\/(starved\/zone-lost|thrashing\/(third-crashes|freeze-all))$/,
+    rows: /^membership\/(starved\/zone-lost|thrashing\/(third-crashes|freeze-all|zone-lost-in-deploy|zone-replaced))$/,
     figures: ['seconds until right'],
     than: '0.6.0',
     measured:
-      'starved/zone-lost: 17 / 12 / 39 s; thrashing/third-crashes: 66 / 49 / 63 s; thrashing/freeze-all: 64 / 50 / 122 s',
+      'starved/zone-lost: 17 / 12 / 39 s; thrashing/third-crashes: 66 / 49 / 63 s; thrashing/freeze-all: 64 / 50 / 122 s; ' +
+      'thrashing/zone-lost-in-deploy: 34 / 22 / 49 s; thrashing/zone-replaced: 36 / 26 / 46 s',
     reason:
       'A late member sends less, and waits longer the larger its cluster is, which prevents false failures.',
   },
