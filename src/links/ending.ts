@@ -6,6 +6,7 @@
 import { printable } from '../util/printable.ts'
 import { NEVER } from '../util/time.ts'
 import type { LinkContext, Loss } from './context.ts'
+import { SurplusOffers } from './cycles/surplus-offers.ts'
 import type { Receiver } from './receiving/receiver.ts'
 import type { Sender } from './sending/sender.ts'
 
@@ -15,12 +16,11 @@ const SEND_TIMEOUT_MS = 10_000
 const FLUSH_TIMEOUT_MS = 1_000
 /** How long a drain pauses publishers. Those that do not await `publish()` never stop. */
 const MAX_PAUSE = { roundTrips: 4, ms: 3_000 } as const
-/** How long before the time runs out subscribers are asked to take extended queues. A drain has yet to leave. */
-const SURPLUS_OFFER_LEAD_MS = { drain: 4_000, leave: 1_000 } as const
 const POLL_INTERVAL_MS = 5
 const MAX_DESCRIBED_LOSSES = 5
 
 export class Ending {
+  readonly surplusOffers: SurplusOffers
   readonly #context: LinkContext
   readonly #sender: Sender
   readonly #receiver: Receiver
@@ -33,6 +33,7 @@ export class Ending {
     this.#context = context
     this.#sender = sender
     this.#receiver = receiver
+    this.surplusOffers = new SurplusOffers(context, sender)
   }
 
   /** Whether the only remaining work is messages for members that are alive but unreachable. */
@@ -56,17 +57,9 @@ export class Ending {
     return printable(texts.join('; '))
   }
 
-  /** A drain has begun. An earlier offer would only move work to subscribers, which may be the next to end. */
-  planSurplusOffer(deadlineMs: number): void {
-    this.#sender.isDraining = true
-    const delayMs = deadlineMs - Math.min(deadlineMs / 5, SURPLUS_OFFER_LEAD_MS.drain)
-    this.#sender.offersSurplusAt = this.#context.environment.now() + delayMs
-  }
-
   /** Resolves when no receiver that makes progress has queued messages, or after 10 s. */
   sendQueued(): Promise<void> {
-    const delayMs = SEND_TIMEOUT_MS - SURPLUS_OFFER_LEAD_MS.leave
-    this.#sender.offersSurplusAt = this.#context.environment.now() + delayMs
+    this.surplusOffers.onLeave(SEND_TIMEOUT_MS)
     const isDone = () =>
       !this.#sender.peers.some(({ isUnreachable, ledger }) => !isUnreachable && ledger.outbox.isMoving)
     return this.#until(isDone, SEND_TIMEOUT_MS)

@@ -10,18 +10,17 @@
  *     possible   the queue grows a little in each tick, until it moves again
  *     certain    from now on, these handlers may fill half of the queue, and other publishers may not
  *
- * The receiver is asked to take such a queue if a certain cycle has no room left, or a drain has no time left.
- * Such a drain also offers the queues of handlers that are still forwarding a backlog.
+ * The receiver is asked to take such a queue if a certain cycle has no room left.
  */
-import { BoundedSet } from '../util/bounded-map.ts'
-import { NEVER } from '../util/time.ts'
-import type { Link } from './connection/link.ts'
-import { CYCLE_QUEUE_SHARE, type LinkOutbox, NO_HANDLER, type PublisherWait } from './connection/outbox.ts'
-import type { LinkContext, Stall, StalledCall } from './context.ts'
-import { FRAME, STALL_TICKS, TICK_INTERVAL_MS } from './frames/protocol.ts'
-import { CYCLE_LENGTH, NO_CHAIN, type WaitChain, writeWaitChain } from './frames/wait-chain.ts'
-import { STUCK_TICKS } from './receiving/stuck-topics.ts'
-import type { Sender } from './sending/sender.ts'
+import { BoundedSet } from '../../util/bounded-map.ts'
+import { CYCLE_QUEUE_SHARE, NO_HANDLER, type PublisherWait } from '../connection/outbox.ts'
+import type { LinkContext, Stall, StalledCall } from '../context.ts'
+import { STALL_TICKS, TICK_INTERVAL_MS } from '../frames/protocol.ts'
+import { CYCLE_LENGTH, NO_CHAIN, writeWaitChain } from '../frames/wait-chain.ts'
+import { STUCK_TICKS } from '../receiving/stuck-topics.ts'
+import type { Sender } from '../sending/sender.ts'
+import { offerSurplus } from './surplus-offers.ts'
+import { releaseWithLaterCalls, type Waiter, waitersByHandler } from './waiters.ts'
 
 /** Reports begin one tick before a stall, so that a cycle has been counted by then. */
 const REPORT_TICKS = STALL_TICKS - 1
@@ -41,21 +40,10 @@ const GUESS_QUEUE_SHARE = 1 / 4
 const HANDLER_LEAD_BYTES = 2 * 2 ** 20
 /** The first release ends the count, so the other steps of the cycle are recognized a little earlier. */
 const MIN_STEP_CHAIN_LENGTH = CYCLE_LENGTH - 4
-/** For this long after a possible cycle, its extra room may be the reason why a drain is late. */
-const CYCLE_BACKLOG_TICKS = 120
 /** The oldest step is forgotten, and is found again at its next deadlock. */
 const MAX_CYCLE_STEPS = 1_024
 
-type Lane = PublisherWait['lane']
 type StalledTopic = Pick<Stall, 'topic' | 'ticks'>
-
-interface Waiter {
-  readonly wait: PublisherWait
-  readonly outbox: LinkOutbox
-  readonly link: Link | undefined
-  readonly chain: WaitChain
-  readonly isToOwnMember: boolean
-}
 
 export class CycleBreaker {
   readonly #context: LinkContext
@@ -64,8 +52,6 @@ export class CycleBreaker {
   readonly #steps = new BoundedSet<string>(MAX_CYCLE_STEPS)
   /** The topics whose handlers have got room, each with the ticks since its backlog ended, up to `STUCK_TICKS`. */
   readonly #releasedTopics = new Map<string, number>()
-  /** The queues whose extra room, or whose handlers' backlog, has used up time of a drain or a leave. */
-  readonly #lateLanes = new WeakSet<Lane>()
   /** The calls that may be waiting in `publish()`. They stay here if a loop beside them ends. */
   readonly #possiblePublishers = new WeakSet<StalledCall>()
   /** As of the last tick. */
@@ -93,7 +79,6 @@ export class CycleBreaker {
     }
     if (this.#steps.size > 0) this.#releaseKnownSteps(stalls)
     if (this.#releasedTopics.size > 0) this.#makeRoomForLastCalls(stalls)
-    if (this.#sender.offersSurplusAt !== NEVER) this.#offerSurpluses(stalls)
   }
 
   /** Passes a receiver's report on without waiting for a tick, since it must go round a cycle several times. */
@@ -109,7 +94,7 @@ export class CycleBreaker {
 
   /** A call that kept waiting while the others move its cycle on would take up their `concurrency` for good. */
   #releaseKnownSteps(backlogs: readonly Stall[]): void {
-    for (const waiter of [...this.#waitersByHandler().values()].flat()) {
+    for (const waiter of [...waitersByHandler(this.#sender.peers).values()].flat()) {
       const { wait, outbox } = waiter
       const isStep = this.isStep(wait.handlerTopic, wait.lane.topic)
       if (outbox.spareBytes(CYCLE_QUEUE_SHARE) <= 0) {
@@ -128,7 +113,7 @@ export class CycleBreaker {
 
   /** Room can let the last call of a backlog start, and a topic without a backlog has no stall. */
   #makeRoomForLastCalls(backlogs: readonly Stall[]): void {
-    const byHandler = this.#waitersByHandler()
+    const byHandler = waitersByHandler(this.#sender.peers)
     const backlogged = new Set(backlogs.map(({ topic }) => topic))
     for (const [topic, lastTicks] of this.#releasedTopics) {
       const ticks = backlogged.has(topic) ? 0 : lastTicks + 1
@@ -139,35 +124,10 @@ export class CycleBreaker {
     }
   }
 
-  /** The room that was made here must not cost messages when a drain or a leave runs out of time. */
-  #offerSurpluses(backlogs: readonly Stall[]): void {
-    const isDue = this.#context.environment.now() >= this.#sender.offersSurplusAt
-    for (const { ledger, link } of this.#sender.peers)
-      for (const lane of ledger.outbox.throttledLanes) {
-        if (lane.wasRaised || hasCycleBacklog(lane)) this.#lateLanes.add(lane)
-        // To repeat the offer for a queue of the usual length would end the backpressure.
-        if (isDue && this.#lateLanes.delete(lane)) offerSurplus(link, lane)
-      }
-    // A leave does not wait for handlers, so its subscriber may not wait for the extra work either.
-    if (isDue && this.#sender.isDraining) this.#noteForwardedLanes(backlogs)
-  }
-
-  /** A handler that is still forwarding a backlog this late would lose the rest of it at the deadline. */
-  #noteForwardedLanes(backlogs: readonly Stall[]): void {
-    const byHandler = this.#waitersByHandler()
-    const mayWait = (call: StalledCall): boolean =>
-      !call.isScoped && call.waitsAtStart < this.#context.unscopedWaits
-    for (const { topic, ticks, runningCalls } of backlogs) {
-      const waiters = byHandler.get(topic) ?? (runningCalls().some(mayWait) ? byHandler.get(NO_HANDLER) : [])
-      // A call that is older than its wait may be a long job, which would only publish more.
-      for (const { wait } of waiters ?? []) if (ticks <= wait.ticks) this.#lateLanes.add(wait.lane)
-    }
-  }
-
   /** Tells the sender of each stalled topic its chain. Returns the publishers that may be its handlers. */
   #report(): [Stall, Waiter[]][] {
     if (this.#stalls.length === 0) return []
-    const byHandler = this.#waitersByHandler()
+    const byHandler = waitersByHandler(this.#sender.peers)
     const slowSince = this.#context.environment.now() - TICK_INTERVAL_MS
     let slowRequestAt: number | undefined
     for (const { startedAt } of this.#sender.requests.values())
@@ -206,21 +166,6 @@ export class CycleBreaker {
     return waiters.map((waiter) => ({ ...waiter, chain: NO_CHAIN }))
   }
 
-  #waitersByHandler(): Map<string, Waiter[]> {
-    const byHandler = new Map<string, Waiter[]>()
-    for (const { name, ledger, link } of this.#sender.peers) {
-      const isToOwnMember = name === this.#context.environment.nodeName
-      for (const wait of ledger.outbox.waits) {
-        // A receiver of Folkmoot 0.7 or older reports nothing.
-        const chain = link?.supports('waitChains') ? wait.lane.chain : { possible: CYCLE_LENGTH, certain: 0 }
-        const waiters = byHandler.get(wait.handlerTopic) ?? []
-        waiters.push({ wait, outbox: ledger.outbox, link, chain, isToOwnMember })
-        byHandler.set(wait.handlerTopic, waiters)
-      }
-    }
-    return byHandler
-  }
-
   #addStep(handlerTopic: string, { lane }: PublisherWait): void {
     this.#steps.add(stepOf(handlerTopic, lane.topic))
     if (handlerTopic === lane.topic) lane.leadsBack = true
@@ -246,7 +191,7 @@ export class CycleBreaker {
     const { wait, outbox } = waiter
     const isOwnTopic = wait.lane.topic === stalledTopic
     // A handler that passes its topic on to another member may only be a relay.
-    if (isOwnTopic && waiter.isToOwnMember) this.#addStep(stalledTopic, wait)
+    if (isOwnTopic && waiter.member === this.#context.environment.nodeName) this.#addStep(stalledTopic, wait)
     if (wait.handlerTopic === NO_HANDLER) wait.lane.raiseLimit(stalledTopic, HANDLER_LEAD_BYTES)
     // The first calls of such a topic are outside the scope, and may have filled the queue by themselves.
     if (spareBytes + (isOwnTopic ? wait.bytes : 0) > 0) outbox.release(wait, growthOf(waiter))
@@ -295,22 +240,6 @@ function releaseHiddenCycle(stalledTopic: string, waiter: Waiter, spareBytes: nu
   lane.trials += 1
   lane.hasMoved = false
   releaseWithLaterCalls(stalledTopic, waiter, Math.min(spareBytes, extraBytes))
-}
-
-/** The handlers of a possible cycle also have to work off the room that its other members have got. */
-function hasCycleBacklog({ ticksSinceCycle, waits }: Lane): boolean {
-  return ticksSinceCycle < CYCLE_BACKLOG_TICKS && !waits?.has(NO_HANDLER)
-}
-
-/** Asks the receiver to take messages before its handlers are ready for them. It takes what it has memory for. */
-function offerSurplus(link: Link | undefined, { topic, bytes }: Lane): void {
-  if (bytes > 0 && link?.supports('waitChains')) link.send(FRAME.surplus, bytes, topic)
-}
-
-/** The next calls of the topic run in the scope, even if the waiting ones do not. */
-function releaseWithLaterCalls(stalledTopic: string, { wait, outbox }: Waiter, extraBytes: number): void {
-  wait.lane.raiseLimit(stalledTopic, extraBytes)
-  outbox.release(wait, extraBytes)
 }
 
 /** Handlers that wait for a queue that moves are not stuck, however long they take. */
