@@ -231,19 +231,19 @@ test('drains a worker without a loss, long after its dispatcher has looked like 
   assert.equal(results, jobs)
 })
 
-test('keeps no promise for each message of a publisher that never waits for a slow subscriber', async (t) => {
-  const { sim, sink } = await scene(t)
-  const publish = (bytes: number) =>
-    sim.nodes[0].cluster.publish(SINK.topic, new Uint8Array(bytes), { name: SINK.name })
-  sink.consume(SINK.topic, { ms: 1_000 })
-  for (let i = 0; i < 50; i++) void publish(128 * KiB)
-  await sim.advance('2s')
-  let pending = 0
-  const stop = promiseHooks.createHook({ init: () => void pending++, settled: () => void pending-- })
-  for (let i = 0; i < 1_000; i++) void publish(10)
-  stop()
-  assert.ok(pending < 10, `${pending} promises are pending`)
-})
+for (const subscribers of [1, 3])
+  test(`keeps no promise for each message of a publisher that never waits for ${subscribers} slow subscribers`, async (t) => {
+    const { sim, stages } = await scene(t, {}, 1 + subscribers)
+    const publish = (bytes: number) => sim.nodes[0].cluster.publish(SINK.topic, new Uint8Array(bytes))
+    for (const stage of stages.slice(1)) stage.consume(SINK.topic, { ms: 1_000 })
+    for (let i = 0; i < 50; i++) void publish(128 * KiB)
+    await sim.advance('2s')
+    let pending = 0
+    const stop = promiseHooks.createHook({ init: () => void pending++, settled: () => void pending-- })
+    for (let i = 0; i < 1_000; i++) void publish(10)
+    stop()
+    assert.ok(pending < 10, `${pending} promises are pending`)
+  })
 
 test('loses nothing if the middle stage has more to forward than the last one handles during a drain', async (t) => {
   const { sim, source, middle, sink, assertAllArrive } = await scene(t)
