@@ -61,6 +61,25 @@ describe('a pipeline of three processes', { concurrency: 2 }, () => {
     await assertAllArrive(sink, 850)
   })
 
+  test('loses nothing if the middle stage has more to forward than the last one handles during a drain', async (t) => {
+    const [source, middle, sink] = await startStages(t)
+    await sink.call('consume', SINK.topic, { ms: 1, except: { from: 0, to: 90, ms: 270 } })
+    await middle.call('forward', MIDDLE.topic, SINK)
+    await source.call('produce', MIDDLE, 200, 18_500)
+    await middle.call('stop')
+    await assertAllArrive(sink, 200)
+  })
+
+  test('finishes a cycle whose handlers share a lock with the loop that feeds it', async (t) => {
+    const [, middle, sink] = await startStages(t)
+    const splitting = { parts: 1, ms: 5, concurrency: 1 }
+    await middle.call('shareLock')
+    await middle.call('split', MIDDLE.topic, SINK, splitting)
+    await sink.call('split', SINK.topic, MIDDLE, splitting)
+    await middle.call('produce', SINK, 200, 65_536)
+    await assertAllArrive(sink, 200)
+  })
+
   test('loses nothing if two stages form a cycle that needs more room than their queues have', async (t) => {
     const [, middle, sink] = await startStages(t, { messagingMemoryLimit: 32 * 2 ** 20 })
     const splitting = { parts: 7, ms: 200, concurrency: 1 }

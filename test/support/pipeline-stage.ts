@@ -24,11 +24,16 @@ export interface Splitting {
 export function pipelineStage(cluster: Cluster) {
   const figures = { consumed: 0, losses: 0, queuedMiB: 0, peakMiB: 0 }
   cluster.on('messages-lost', () => figures.losses++)
-  const send = ({ name, topic }: Output, payload: Uint8Array): Promise<void> => {
+  let lock: Promise<void> | undefined
+  const publish = ({ name, topic }: Output, payload: Uint8Array): Promise<void> => {
     const room = cluster.publish(topic, payload, { name })
     figures.queuedMiB = Math.max(0, ...cluster.links().map(({ queuedBytes }) => queuedBytes)) / 2 ** 20
     figures.peakMiB = Math.max(figures.peakMiB, figures.queuedMiB)
     return room
+  }
+  const send = (output: Output, payload: Uint8Array): Promise<void> => {
+    lock = lock?.then(() => publish(output, payload))
+    return lock ?? publish(output, payload)
   }
   const produce = async (output: Output, count: number, bytes: number): Promise<void> => {
     const payload = new Uint8Array(bytes)
@@ -38,6 +43,10 @@ export function pipelineStage(cluster: Cluster) {
     void cluster.subscribe(topic, handler, { concurrency })
   return {
     produce,
+    /** From now on, the loops and handlers of this stage publish one at a time. */
+    shareLock: (): void => {
+      lock = Promise.resolve()
+    },
     /** Each message of the topic starts a job that publishes `count` parts. */
     runJobs: (topic: string, output: Output, count: number, bytes: number): void =>
       serve(topic, () => produce(output, count, bytes)),

@@ -14,13 +14,14 @@
  */
 import { BoundedSet } from '../../util/bounded-map.ts'
 import { CYCLE_QUEUE_SHARE, NO_HANDLER, type PublisherWait } from '../connection/outbox.ts'
-import type { LinkContext, Stall, StalledCall } from '../context.ts'
+import type { LinkContext, Stall } from '../context.ts'
 import { STALL_TICKS, TICK_INTERVAL_MS } from '../frames/protocol.ts'
 import { CYCLE_LENGTH, NO_CHAIN, writeWaitChain } from '../frames/wait-chain.ts'
 import { STUCK_TICKS } from '../receiving/stuck-topics.ts'
 import type { Sender } from '../sending/sender.ts'
+import { ApplicationLoops } from './application-loops.ts'
 import { offerSurplus } from './surplus-offers.ts'
-import { releaseWithLaterCalls, type Waiter, waitersByHandler } from './waiters.ts'
+import { type Waiter, waitersByHandler } from './waiters.ts'
 
 /** Reports begin one tick before a stall, so that a cycle has been counted by then. */
 const REPORT_TICKS = STALL_TICKS - 1
@@ -48,12 +49,11 @@ type StalledTopic = Pick<Stall, 'topic' | 'ticks'>
 export class CycleBreaker {
   readonly #context: LinkContext
   readonly #sender: Sender
+  readonly #loops: ApplicationLoops
   /** The steps of known cycles: the topic of a handler, and a topic that it publishes to. */
   readonly #steps = new BoundedSet<string>(MAX_CYCLE_STEPS)
   /** The topics whose handlers have got room, each with the ticks since its backlog ended, up to `STUCK_TICKS`. */
   readonly #releasedTopics = new Map<string, number>()
-  /** The calls that may be waiting in `publish()`. They stay here if a loop beside them ends. */
-  readonly #possiblePublishers = new WeakSet<StalledCall>()
   /** As of the last tick. */
   #stalls: readonly Stall[] = []
   #willReport = false
@@ -61,6 +61,7 @@ export class CycleBreaker {
   constructor(context: LinkContext, sender: Sender) {
     this.#context = context
     this.#sender = sender
+    this.#loops = new ApplicationLoops(context)
   }
 
   isStep(handlerTopic: string, topic: string): boolean {
@@ -74,7 +75,7 @@ export class CycleBreaker {
       if (stall.ticks < STALL_TICKS || waiters.length === 0) continue
       this.#context.scopeHandlers(stall.topic)
       if (waiters.some(({ wait }) => isProgressOf(stall, wait))) stall.caller.onSlow(stall.topic)
-      for (const waiter of waiters) this.#makeRoom(stall, waiter)
+      if (!this.#loops.startTrial(stall, waiters)) for (const waiter of waiters) this.#makeRoom(stall, waiter)
       if (waiters.some(({ wait }) => wait.lane.wasRaised)) this.#releasedTopics.set(stall.topic, 0)
     }
     if (this.#steps.size > 0) this.#releaseKnownSteps(stalls)
@@ -154,16 +155,10 @@ export class CycleBreaker {
     })
   }
 
-  /**
-   * A handler that waits adds to the number of waiting publishers. If that number is the same as before the
-   * stalled calls, they are probably loops of the application, and their chains do not continue here.
-   */
+  /** The chains of unrelated loops do not continue here. */
   #unscopedWaiters(stall: Stall, waiters: Waiter[] = []): Waiter[] {
-    const calls = waiters.length === 0 ? [] : stall.runningCalls()
-    for (const call of calls)
-      if (call.waitsAtStart !== this.#context.unscopedWaits) this.#possiblePublishers.add(call)
-    if (calls.length === 0 || calls.some((call) => this.#possiblePublishers.has(call))) return waiters
-    return waiters.map((waiter) => ({ ...waiter, chain: NO_CHAIN }))
+    if (waiters.length === 0 || !this.#loops.areUnrelatedTo(stall)) return waiters
+    return waiters.map((waiter) => ({ ...waiter, chain: NO_CHAIN, isUnrelatedLoop: true }))
   }
 
   #addStep(handlerTopic: string, { lane }: PublisherWait): void {
@@ -184,7 +179,9 @@ export class CycleBreaker {
       if (spareBytes > 0) releaseWithLaterCalls(stalledTopic, waiter, spareBytes)
     } else if (isInPossibleCycle(stall, waiter)) {
       this.#growPossibleCycle(stalledTopic, waiter, spareBytes)
-    } else if (mayHideCycle(stall, wait)) releaseHiddenCycle(stalledTopic, waiter, spareBytes - wait.bytes)
+    } else if (mayHideCycle(stall, wait)) {
+      releaseHiddenCycle(stalledTopic, waiter, spareBytes - wait.bytes)
+    }
   }
 
   #growPossibleCycle(stalledTopic: string, waiter: Waiter, spareBytes: number): void {
@@ -235,11 +232,19 @@ function releaseHiddenCycle(stalledTopic: string, waiter: Waiter, spareBytes: nu
   const isConfirmed = lane.hasMoved && lane.trials >= MIN_TRIALS
   const totalBytes = isConfirmed ? Number.POSITIVE_INFINITY : TRIAL_BYTES.at(lane.trials)
   if (spareBytes <= 0 || totalBytes === undefined) return
+  // A loop has no last part, and would use up the room of the last trial in any long pause.
+  if (waiter.isUnrelatedLoop && !isConfirmed && totalBytes > 0) return
   if (lane.trials === 0) lane.bytesBeforeTrials = lane.bytes
   const extraBytes = Math.max(0, lane.bytesBeforeTrials + totalBytes - lane.bytes)
   lane.trials += 1
   lane.hasMoved = false
   releaseWithLaterCalls(stalledTopic, waiter, Math.min(spareBytes, extraBytes))
+}
+
+/** The next calls of the topic run in the scope, even if the waiting ones do not. */
+function releaseWithLaterCalls(stalledTopic: string, { wait, outbox }: Waiter, extraBytes: number): void {
+  wait.lane.raiseLimit(stalledTopic, extraBytes)
+  outbox.release(wait, extraBytes)
 }
 
 /** Handlers that wait for a queue that moves are not stuck, however long they take. */

@@ -10,6 +10,8 @@ export interface Waiter {
   readonly link: Link | undefined
   readonly chain: WaitChain
   readonly member: string
+  /** Whether the stalled handlers in question seem not to depend on these publishers. */
+  readonly isUnrelatedLoop: boolean
 }
 
 export function waitersByHandler(peers: readonly Peer[]): Map<string, Waiter[]> {
@@ -19,18 +21,8 @@ export function waitersByHandler(peers: readonly Peer[]): Map<string, Waiter[]> 
       // A receiver of Folkmoot 0.7 or older reports nothing.
       const chain = link?.supports('waitChains') ? wait.lane.chain : { possible: CYCLE_LENGTH, certain: 0 }
       const waiters = byHandler.get(wait.handlerTopic) ?? []
-      waiters.push({ wait, outbox: ledger.outbox, link, chain, member: name })
+      waiters.push({ wait, outbox: ledger.outbox, link, chain, member: name, isUnrelatedLoop: false })
       byHandler.set(wait.handlerTopic, waiters)
     }
   return byHandler
-}
-
-/** The next calls of the topic run in the scope, even if the waiting ones do not. */
-export function releaseWithLaterCalls(
-  stalledTopic: string,
-  { wait, outbox }: Waiter,
-  extraBytes: number,
-): void {
-  wait.lane.raiseLimit(stalledTopic, extraBytes)
-  outbox.release(wait, extraBytes)
 }

@@ -73,32 +73,23 @@ for (const [jobs, parts, bytes, when = ''] of [
     assert.equal(stored, jobs * parts)
   })
 
-test('finishes a cycle whose handlers share a lock with the loop that feeds it', async (t) => {
-  const [jobs, parts] = [40, 3]
-  const sim = await simulate({ nodes: 2 })
-  t.after(() => sim.end())
-  let finished = 0
-  const [feed] = sim.nodes.map(({ cluster }, i) => {
-    let lock = Promise.resolve()
-    const send = (payload: Uint8Array) => {
-      lock = lock.then(() => cluster.publish(`step ${1 - i}`, payload, { name: sim.nodes[1 - i].name }))
-      return lock
+for (const [jobs, parts] of [
+  [120, 1],
+  [40, 3],
+])
+  test(`finishes ${jobs} jobs of a cycle whose handlers share a lock with the loop that feeds it`, async (t) => {
+    const sim = await simulate({ nodes: 2 })
+    t.after(() => sim.end())
+    const outputOf = (i: number) => ({ name: sim.nodes[1 - i].name, topic: `step ${1 - i}` })
+    const stages = sim.nodes.map(({ cluster }) => pipelineStage(cluster))
+    for (const [i, stage] of stages.entries()) {
+      stage.shareLock()
+      stage.split(`step ${i}`, outputOf(i), { parts, ms: 5, concurrency: 1 })
     }
-    const split = async ({ payload }: Message) => {
-      await new Promise((resolve) => setTimeout(resolve, 5))
-      if (payload[0]++ === 2) finished += 1
-      else for (let part = 0; part < parts; part++) await send(payload)
-    }
-    cluster.subscribe(`step ${i}`, split, { concurrency: 1 })
-    return async () => {
-      for (let job = 0; job < jobs; job++) await send(new Uint8Array(65_536))
-    }
+    void stages[0].produce(outputOf(0), jobs, 65_536)
+    await sim.advance('15s')
+    assert.equal(stages[1].figures().consumed, jobs * parts ** 2)
   })
-  void feed()
-  // It looks like a loop beside a paused handler, and so gets its room only as a last resort.
-  await sim.advance('35s')
-  assert.equal(finished, jobs * parts ** 2)
-})
 
 /** With this budget, the queue of a cycle is full at 9 MiB. */
 const SMALL_BUDGET = 32 * 2 ** 20

@@ -92,6 +92,24 @@ test('keeps the backpressure of two processes that replicate to each other, and 
   for (const stage of [middle, sink]) assertUsualQueue(stage.figures().peakMiB)
 })
 
+test('drains one of two processes that replicate to each other, after both have paused for 8 s', async (t) => {
+  const { sim, middle, sink } = await scene(t)
+  const pace = { ms: 450, except: { from: 5, to: 6, ms: 8_000 } }
+  sink.consume(SINK.topic, pace)
+  middle.consume(MIDDLE.topic, pace)
+  const endsAt = sim.now + 12_000
+  const replicate = async (stage: typeof sink, output: typeof SINK) => {
+    let sent = 0
+    for (; sim.now < endsAt; sent++) await stage.produce(output, 1, 64 * KiB)
+    return sent
+  }
+  const sentToMiddle = replicate(sink, MIDDLE)
+  void replicate(middle, SINK)
+  await sim.advance('12s')
+  assert.equal(await sim.settled(middle.stop()), 'done')
+  assert.equal(middle.figures().consumed, await sim.settled(sentToMiddle))
+})
+
 test('keeps the backpressure of a slow topic while another topic of the publisher is stalled', async (t) => {
   const { source, middle, sink, assertAllArrive } = await scene(t)
   middle.consume(MIDDLE.topic, { ms: 60_000 })
