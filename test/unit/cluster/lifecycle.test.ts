@@ -83,7 +83,7 @@ function setUp(t: TestContext, durations: Record<string, number> = {}) {
             (name) => [name, slow(name)],
           ),
         ),
-        planSurplusOffer: () => undefined,
+        surplusOffers: { onDrain: () => undefined },
         waitsOnlyForUnreachable: false,
         mayLackSince: () => results.mayLack,
         describeLossesSince: () => '',

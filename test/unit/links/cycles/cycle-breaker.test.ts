@@ -1,8 +1,8 @@
 /** When a handler that waits in `publish()` is released, and what its own sender is told. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { FEATURE, OWN_FEATURES } from '../../../src/links/frames/hello.ts'
-import { hello, Script } from './scripted.ts'
+import { FEATURE, OWN_FEATURES } from '../../../../src/links/frames/hello.ts'
+import { hello, Script } from '../scripted.ts'
 
 /** A handler with a backlog waits for a receiver that is alive, but takes nothing. */
 async function stalled(features: number, reports: readonly string[]) {
