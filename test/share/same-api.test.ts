@@ -510,9 +510,12 @@ const EVENTS: Record<keyof ClusterEvents, Row> = {
   },
   'user-event': {
     play: async ({ cluster, peer }) => {
-      const send = () => peer.userEvent('received', 'x', { coalesce: true })
+      const send = () => peer.userEvent('received', 'x')
       const event = await eventOf(cluster, 'user-event', send, ({ name }) => name === 'received')
-      return [event.text(), event.source, event.coalesce]
+      // A state exchange can overtake the peer's broadcast, and Serf's format for it has no `coalesce`.
+      const sendOwn = () => cluster.userEvent('own', '', { coalesce: true })
+      const own = await eventOf(cluster, 'user-event', sendOwn, ({ name }) => name === 'own')
+      return [event.text(), event.source, own.coalesce]
     },
     expected: ['x', 'peer', true],
   },
