@@ -20,7 +20,7 @@ import { CYCLE_LENGTH, NO_CHAIN, writeWaitChain } from '../frames/wait-chain.ts'
 import { STUCK_TICKS } from '../receiving/stuck-topics.ts'
 import type { Sender } from '../sending/sender.ts'
 import { ApplicationLoops } from './application-loops.ts'
-import { offerSurplus } from './surplus-offers.ts'
+import { offerSurplus, type SurplusOffers } from './surplus-offers.ts'
 import { type Waiter, waitersByHandler } from './waiters.ts'
 
 /** Reports begin one tick before a stall, so that a cycle has been counted by then. */
@@ -49,6 +49,7 @@ type StalledTopic = Pick<Stall, 'topic' | 'ticks'>
 export class CycleBreaker {
   readonly #context: LinkContext
   readonly #sender: Sender
+  readonly #offers: SurplusOffers
   readonly #loops: ApplicationLoops
   /** The steps of known cycles: the topic of a handler, and a topic that it publishes to. */
   readonly #steps = new BoundedSet<string>(MAX_CYCLE_STEPS)
@@ -58,9 +59,10 @@ export class CycleBreaker {
   #stalls: readonly Stall[] = []
   #willReport = false
 
-  constructor(context: LinkContext, sender: Sender) {
+  constructor(context: LinkContext, sender: Sender, offers: SurplusOffers) {
     this.#context = context
     this.#sender = sender
+    this.#offers = offers
     this.#loops = new ApplicationLoops(context)
   }
 
@@ -179,9 +181,16 @@ export class CycleBreaker {
       if (spareBytes > 0) releaseWithLaterCalls(stalledTopic, waiter, spareBytes)
     } else if (isInPossibleCycle(stall, waiter)) {
       this.#growPossibleCycle(stalledTopic, waiter, spareBytes)
-    } else if (mayHideCycle(stall, wait)) {
+    } else if (mayHideCycle(stall, wait) && this.#isTrialDue(waiter)) {
       releaseHiddenCycle(stalledTopic, waiter, spareBytes - wait.bytes)
     }
+  }
+
+  #isTrialDue({ wait, isUnrelatedLoop }: Waiter): boolean {
+    const { stillTicks, trials } = wait.lane
+    // A late drain would cut off the cycle during its last backoff. A loop would only start more work.
+    const skipsBackoff = this.#offers.isDrainLate && hasPassedTrials(wait) && !isUnrelatedLoop
+    return stillTicks >= STALL_TICKS + (skipsBackoff ? 0 : TRIAL_BACKOFF_TICKS * trials)
   }
 
   #growPossibleCycle(stalledTopic: string, waiter: Waiter, spareBytes: number): void {
@@ -219,7 +228,6 @@ function isInPossibleCycle({ ticks }: StalledTopic, { wait: { lane }, chain }: W
  * stop and move together. If one of them has moved without the other, the subscriber is merely slow.
  */
 function mayHideCycle({ topic, ticks }: StalledTopic, { handlerTopic, lane }: PublisherWait): boolean {
-  if (lane.stillTicks < STALL_TICKS + TRIAL_BACKOFF_TICKS * lane.trials) return false
   const earlierTicks = ticks - lane.stillTicks
   if (lane.hasMoved) return earlierTicks === 0
   // A call may have worked for a while before it filled the queue. An unknown publisher gets less
@@ -227,9 +235,13 @@ function mayHideCycle({ topic, ticks }: StalledTopic, { handlerTopic, lane }: Pu
   return earlierTicks >= -1 && (handlerTopic === topic || earlierTicks <= STALL_TICKS)
 }
 
+function hasPassedTrials({ lane }: PublisherWait): boolean {
+  return lane.hasMoved && lane.trials >= MIN_TRIALS
+}
+
 function releaseHiddenCycle(stalledTopic: string, waiter: Waiter, spareBytes: number): void {
   const { lane } = waiter.wait
-  const isConfirmed = lane.hasMoved && lane.trials >= MIN_TRIALS
+  const isConfirmed = hasPassedTrials(waiter.wait)
   const totalBytes = isConfirmed ? Number.POSITIVE_INFINITY : TRIAL_BYTES.at(lane.trials)
   if (spareBytes <= 0 || totalBytes === undefined) return
   // A loop has no last part, and would use up the room of the last trial in any long pause.

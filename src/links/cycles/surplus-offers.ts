@@ -30,6 +30,10 @@ export class SurplusOffers {
     this.#sender = sender
   }
 
+  get isDrainLate(): boolean {
+    return this.#isDraining && this.#context.environment.now() >= this.#dueAt
+  }
+
   /** An earlier offer would only move work to subscribers, which may be the next to end. */
   onDrain(deadlineMs: number): void {
     this.#isDraining = true
@@ -50,7 +54,7 @@ export class SurplusOffers {
         if (isDue && this.#lateLanes.delete(lane)) offerSurplus(link, lane)
       }
     // A leave does not wait for handlers, so its subscriber may not wait for the extra work either.
-    if (isDue && this.#isDraining) this.#noteForwardedLanes(backlogs)
+    if (this.isDrainLate) this.#noteForwardedLanes(backlogs)
   }
 
   /** A handler that is still forwarding a backlog this late would lose the rest of it at the deadline. */

@@ -44,6 +44,29 @@ test('finishes a cycle that leads through a request, before that times out', asy
   assert.equal(answered, parts)
 })
 
+/** The first member splits jobs while it holds a lock, which the second one needs to store each part. */
+async function lockedJobs(t: TestContext, jobs: number, parts: number, bytes: number) {
+  const logger = { debug() {}, info() {}, warn() {}, error() {} }
+  const sim = await simulate({ nodes: 2, options: { logger } })
+  t.after(() => sim.end())
+  const [publisher, subscriber] = sim.nodes.map(({ cluster }) => cluster)
+  let lock: Promise<unknown> = Promise.resolve()
+  const locked = (work: () => unknown) => () => {
+    lock = lock.then(work)
+    return lock
+  }
+  let stored = 0
+  const split = async () => {
+    for (let part = 0; part < parts; part++) await publisher.publish('part', new Uint8Array(bytes))
+  }
+  const store = () => stored++
+  publisher.subscribe('job', locked(split), { concurrency: 1 })
+  subscriber.subscribe('part', locked(store), { concurrency: 1 })
+  for (let job = 0; job < jobs; job++) void subscriber.publish('job')
+  await sim.advance('1s')
+  return { sim, publisher, storedParts: () => stored }
+}
+
 for (const [jobs, parts, bytes, when = ''] of [
   [4, 40, 65_536, ', during a drain'],
   [2, 40, 65_536],
@@ -51,27 +74,18 @@ for (const [jobs, parts, bytes, when = ''] of [
   [150, 2, 16_384],
 ] as const)
   test(`finishes ${jobs} jobs of ${parts} parts whose cycle leads through a lock${when}`, async (t) => {
-    const sim = await simulate({ nodes: 2 })
-    t.after(() => sim.end())
-    const [a, b] = sim.nodes.map(({ cluster }) => cluster)
-    let lock: Promise<unknown> = Promise.resolve()
-    const locked = (work: () => unknown) => () => {
-      lock = lock.then(work)
-      return lock
-    }
-    let stored = 0
-    const split = async () => {
-      for (let part = 0; part < parts; part++) await a.publish('part', new Uint8Array(bytes))
-    }
-    const store = () => stored++
-    a.subscribe('job', locked(split), { concurrency: 1 })
-    b.subscribe('part', locked(store), { concurrency: 1 })
-    for (let job = 0; job < jobs; job++) void b.publish('job')
-    await sim.advance('1s')
-    if (when !== '') a.drain().catch(() => undefined)
+    const { sim, publisher, storedParts } = await lockedJobs(t, jobs, parts, bytes)
+    if (when !== '') publisher.drain().catch(() => undefined)
     await sim.advance('9s')
-    assert.equal(stored, jobs * parts)
+    assert.equal(storedParts(), jobs * parts)
   })
+
+test('loses no part of a cycle through a lock in a drain that is shorter than the trials', async (t) => {
+  const { sim, publisher, storedParts } = await lockedJobs(t, 4, 40, 65_536)
+  await sim.settled(publisher.drain({ deadline: 5_000 }))
+  await sim.settled(publisher.shutdown())
+  assert.equal(storedParts(), 160)
+})
 
 for (const [jobs, parts] of [
   [120, 1],

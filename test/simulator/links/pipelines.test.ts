@@ -271,3 +271,25 @@ test('loses nothing if the middle stage has more to forward than the last one ha
   assert.equal(await sim.settled(middle.stop()), 'done')
   await assertAllArrive(300)
 })
+
+test('keeps the backpressure of a dispatcher whose result handler pauses for a whole drain', async (t) => {
+  const { sim, middle, sink } = await scene(t)
+  sink.consume(SINK.topic, { ms: 100, except: { from: 20, to: 21, ms: 27_000 } })
+  middle.forward(MIDDLE.topic, SINK)
+  sink.produce(MIDDLE, 400, 64 * KiB).catch(() => undefined)
+  await sim.until(() => sink.figures().consumed === 20)
+  assert.equal(await sim.settled(sink.stop()), 'deadline')
+  assert.ok(sink.figures().peakMiB < 1.5, `${sink.figures().peakMiB} MiB were queued`)
+})
+
+test('lets a subscriber drain after its pause has outlasted the drain of a long job', async (t) => {
+  const { sim, source, middle, sink } = await scene(t)
+  sink.consume(SINK.topic, { ms: 50, except: { from: 2, to: 3, ms: 8_000 } })
+  // The shutdown rejects the next part of the job.
+  const runJob = () => middle.produce(SINK, 300, 64 * KiB).catch(() => undefined)
+  sim.nodes[1].cluster.subscribe(MIDDLE.topic, runJob, { concurrency: 1 })
+  void source.produce(MIDDLE, 2, 0)
+  await sim.advance('1s')
+  await sim.settled(middle.stop(5_000))
+  assert.equal(await sim.settled(sink.stop(5_000)), 'done')
+})
