@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { eventually } from '../support/eventually.ts'
 import { LOAD_TOLERANT } from '../support/local.ts'
 import { freshIp } from '../support/networks/addresses.ts'
-import { lightMember, listed, REPEATING } from '../support/processes/pool.ts'
+import { lightMember, REPEATING } from '../support/processes/pool.ts'
 import { SerfAgent, withoutSerf } from '../support/processes/serf-agent.ts'
 import { SharingProcess } from '../support/processes/sharing-process.ts'
 import { LINKED_RELEASES, releasedFolder, withoutReleased } from '../support/released.ts'
@@ -28,11 +28,19 @@ for (const release of LINKED_RELEASES)
     ])
     await agent.sees('web', 'alive')
     const observer = await lightMember(t, { ...common, nodeName: 'observer' })
-    await listed(observer, 'web', 'alive')
+    // A member is listed before its join is emitted, and the resync of that join is no report of a restart.
+    await new Promise((resolve) =>
+      observer.on('member-join', ({ members }) => {
+        if (members.some(({ name }) => name === 'web')) observer.once('resync', resolve)
+      }),
+    )
     await eventually('the old member lists all', async () => (await old.call('members')).length === 4)
     const events: string[] = []
     observer.on('member-restart', ({ name }) => events.push(`restart ${name}`))
-    observer.on('resync', ({ members }) => members?.includes('web') && events.push('resync'))
+    observer.on(
+      'resync',
+      ({ members, causes }) => members?.includes('web') && events.push(`resync ${causes}`),
+    )
 
     let running = first
     for (const next of later) {
@@ -40,14 +48,14 @@ for (const release of LINKED_RELEASES)
       await running.kill()
       await next.call('start', web)
       running = next
-      await eventually('the report', () => events.includes('resync'))
+      await eventually('the report', () => events.some((event) => event.startsWith('resync')))
       // Once the old member has the new incarnation, gossip has had its time to repeat it.
       const { incarnation } = observer.member('web') ?? assert.fail()
       await eventually(
         'the incarnation',
         async () => (await old.call('incarnationOf', 'web')) === incarnation,
       )
-      assert.deepEqual(events, ['restart web', 'resync'])
+      assert.deepEqual(events, ['restart web', 'resync member-restart'])
     }
     await agent.sees('web', 'alive')
     assert.deepEqual([await agent.failures(), agent.conflicts], [[], []])
