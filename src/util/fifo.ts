@@ -3,6 +3,7 @@ export class Fifo<Item> {
   #items: (Item | undefined)[] = []
   /** The index of the oldest item. The empty slots before it are removed in batches. */
   #start = 0
+  #isNew = true
 
   get length(): number {
     return this.#items.length - this.#start
@@ -21,7 +22,10 @@ export class Fifo<Item> {
   }
 
   push(item: Item): void {
-    this.#items.push(item)
+    // V8 reserves 17 slots at the first `push()`, and many queues never hold more than one item.
+    if (this.#isNew) this.#items = [item]
+    else this.#items.push(item)
+    this.#isNew = false
   }
 
   /** Takes the oldest item. */

@@ -66,8 +66,8 @@ function needsTrial({ isUnrelatedLoop, wait: { lane, bytes } }: Waiter): boolean
 
 function releaseOnce(loops: readonly Waiter[], stalledTopic: string): void {
   for (const loop of loops) {
-    const { waits } = loop.wait.lane
-    const wait = waits?.get(stalledTopic) ?? waits?.get(NO_HANDLER)
+    const { lane } = loop.wait
+    const wait = lane.waitOf(stalledTopic) ?? lane.waitOf(NO_HANDLER)
     if (wait !== undefined) loop.outbox.release(wait, 0)
   }
 }

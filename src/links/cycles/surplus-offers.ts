@@ -76,6 +76,6 @@ export function offerSurplus(link: Link | undefined, { topic, bytes }: Lane): vo
 }
 
 /** The handlers of a possible cycle also have to work off the room that its other members have got. */
-function hasCycleBacklog({ ticksSinceCycle, waits }: Lane): boolean {
-  return ticksSinceCycle < CYCLE_BACKLOG_TICKS && !waits?.has(NO_HANDLER)
+function hasCycleBacklog(lane: Lane): boolean {
+  return lane.ticksSinceCycle < CYCLE_BACKLOG_TICKS && lane.waitOf(NO_HANDLER) === undefined
 }

@@ -38,7 +38,7 @@ export interface Publication {
   readonly handlerTopic: string
   readonly isInCycle: boolean
   /** They resolve when long queues have room. */
-  readonly waits: Promise<void>[]
+  readonly waits: { readonly ended: Promise<void> }[]
   /** Links that have queued a broadcast, and have not been asked to write. */
   readonly links: OutboundLink[]
 }

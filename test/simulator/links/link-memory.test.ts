@@ -78,7 +78,6 @@ const LIMITS: Record<string, Limit> = {
     },
   },
   'small messages queued for one peer, each on another topic': {
-    isVariant: true,
     limitMiB: 64,
     async prepare({ a, b }) {
       b.block()

@@ -293,3 +293,15 @@ test('lets a subscriber drain after its pause has outlasted the drain of a long 
   await sim.settled(middle.stop(5_000))
   assert.equal(await sim.settled(sink.stop(5_000)), 'done')
 })
+
+test('paces and finishes the publishers of 6,000 topics', async (t) => {
+  const [topics, count] = [6_000, 4]
+  const { sim, middle, sink, assertAllArrive } = await scene(t)
+  const outputs = Array.from({ length: topics }, (_, i) => ({ ...SINK, topic: `room ${i}` }))
+  for (const { topic } of outputs) sink.consume(topic, { ms: 1 })
+  await sim.advance('1s')
+  await sim.settled(Promise.all(outputs.map((output) => middle.produce(output, count, 2 * KiB))))
+  await assertAllArrive(topics * count)
+  // One message of each topic takes about 16 MiB.
+  assert.ok(middle.figures().peakMiB < 20, `${middle.figures().peakMiB} MiB were queued`)
+})

@@ -65,7 +65,7 @@ for (const [cause, act] of Object.entries<(outbox: LinkOutbox) => unknown>({
     drain(outbox)
     outbox.push(sized(KiB, 'u'))
     outbox.push(sized(MiB - LANE))
-    const room = outbox.pacePublisher('t')
+    const room = outbox.pacePublisher('t')?.ended
     assert.deepEqual(await Promise.race([room, 'waits']), 'waits')
     act(outbox)
     assert.deepEqual(await Promise.race([room, 'waits']), undefined)
