@@ -5,6 +5,7 @@
 
 import { printable } from '../util/printable.ts'
 import { NEVER } from '../util/time.ts'
+import { Wait } from './connection/wait.ts'
 import type { LinkContext, Loss } from './context.ts'
 import { SurplusOffers } from './cycles/surplus-offers.ts'
 import type { Receiver } from './receiving/receiver.ts'
@@ -169,14 +170,12 @@ export class Ending {
     const { environment } = this.#context
     const sender = this.#sender
     const endsAt = environment.now() + MAX_PAUSE.ms
-    let resume = (): void => undefined
-    sender.pause = new Promise((resolve) => {
-      resume = resolve
-    })
+    const pause = new Wait()
+    sender.pause = pause
     for (let round = 0; round < MAX_PAUSE.roundTrips && sender.unsettledPeers.length > 0; round++)
       await this.#confirmSent(endsAt - environment.now())
     sender.pause = undefined
-    environment.defer(resume)
+    environment.defer(() => pause.end())
   }
 
   #lossesSince(time: number): Loss[] {

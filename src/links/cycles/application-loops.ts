@@ -60,7 +60,7 @@ export class ApplicationLoops {
 }
 
 function needsTrial({ isUnrelatedLoop, wait: { lane, bytes } }: Waiter): boolean {
-  const mayCloseCycle = isUnrelatedLoop && lane.chain.possible >= MIN_RETURNING_CHAIN_LENGTH
+  const mayCloseCycle = isUnrelatedLoop && lane.cycle.chain.possible >= MIN_RETURNING_CHAIN_LENGTH
   return mayCloseCycle && TRIAL_RELEASES * bytes <= MAX_TRIAL_BYTES
 }
 

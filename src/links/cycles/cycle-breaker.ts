@@ -78,7 +78,7 @@ export class CycleBreaker {
       this.#context.scopeHandlers(stall.topic)
       if (waiters.some(({ wait }) => isProgressOf(stall, wait))) stall.caller.onSlow(stall.topic)
       if (!this.#loops.startTrial(stall, waiters)) for (const waiter of waiters) this.#makeRoom(stall, waiter)
-      if (waiters.some(({ wait }) => wait.lane.wasRaised)) this.#releasedTopics.set(stall.topic, 0)
+      if (waiters.some(({ wait }) => wait.lane.cycle.wasRaised)) this.#releasedTopics.set(stall.topic, 0)
     }
     if (this.#steps.size > 0) this.#releaseKnownSteps(stalls)
     if (this.#releasedTopics.size > 0) this.#makeRoomForLastCalls(stalls)
@@ -101,7 +101,7 @@ export class CycleBreaker {
       const { wait, outbox } = waiter
       const isStep = this.isStep(wait.handlerTopic, wait.lane.topic)
       if (outbox.spareBytes(CYCLE_QUEUE_SHARE) <= 0) {
-        if (isStep && wait.lane.isOverfull) outbox.releaseOverfull(wait)
+        if (isStep && wait.lane.cycle.isOverfull) outbox.releaseOverfull(wait)
         continue
       }
       // Calls that started before their cycle was found look like the publishers that feed it.
@@ -146,7 +146,7 @@ export class CycleBreaker {
       let possible = mayAwaitRequest ? CYCLE_LENGTH : 0
       let certain = 0
       for (const { wait, chain } of waiters) {
-        if (wait.lane.stillTicks < REPORT_TICKS) continue
+        if (wait.lane.cycle.stillTicks < REPORT_TICKS) continue
         possible = Math.max(possible, chain.possible + 1)
         if (own === undefined) continue
         certain = Math.max(certain, chain.certain + 1)
@@ -165,19 +165,19 @@ export class CycleBreaker {
 
   #addStep(handlerTopic: string, { lane }: PublisherWait): void {
     this.#steps.add(stepOf(handlerTopic, lane.topic))
-    if (handlerTopic === lane.topic) lane.leadsBack = true
+    if (handlerTopic === lane.topic) lane.cycle.leadsBack = true
   }
 
   #makeRoom(stall: StalledTopic, waiter: Waiter): void {
     const stalledTopic = stall.topic
     const { wait, outbox } = waiter
-    const { topic, stillTicks } = wait.lane
+    const { topic, cycle } = wait.lane
     const spareBytes = outbox.spareBytes(CYCLE_QUEUE_SHARE)
     if (isInCycle(stalledTopic, waiter)) {
       this.#addStep(stalledTopic, wait)
       if (outbox.hasRoomForCycle(topic, stalledTopic)) outbox.release(wait, 0)
       else if (!outbox.releaseOverfull(wait)) offerSurplus(waiter.link, wait.lane)
-    } else if (stillTicks >= LAST_RESORT_TICKS) {
+    } else if (cycle.stillTicks >= LAST_RESORT_TICKS) {
       if (spareBytes > 0) releaseWithLaterCalls(stalledTopic, waiter, spareBytes)
     } else if (isInPossibleCycle(stall, waiter)) {
       this.#growPossibleCycle(stalledTopic, waiter, spareBytes)
@@ -187,7 +187,7 @@ export class CycleBreaker {
   }
 
   #isTrialDue({ wait, isUnrelatedLoop }: Waiter): boolean {
-    const { stillTicks, trials } = wait.lane
+    const { stillTicks, trials } = wait.lane.cycle
     // A late drain would cut off the cycle during its last backoff. A loop would only start more work.
     const skipsBackoff = this.#offers.isDrainLate && hasPassedTrials(wait) && !isUnrelatedLoop
     return stillTicks >= STALL_TICKS + (skipsBackoff ? 0 : TRIAL_BACKOFF_TICKS * trials)
@@ -204,7 +204,7 @@ export class CycleBreaker {
     // Handlers that publish through a queue of the application never enter the scope.
     else if (isOwnTopic) outbox.releaseOverfull(wait, 0)
     // Without `concurrency`, one round of calls can fill the queue of any cycle.
-    else if (wait.lane.chain.possible >= CYCLE_LENGTH && wait.bytes > outbox.bytes / 2)
+    else if (wait.lane.cycle.chain.possible >= CYCLE_LENGTH && wait.bytes > outbox.bytes / 2)
       outbox.releaseOverfull(wait, 0)
   }
 }
@@ -217,10 +217,11 @@ function isInCycle(stalledTopic: string, { wait, chain }: Waiter): boolean {
   return wait.handlerTopic === stalledTopic && chain.certain >= CYCLE_LENGTH
 }
 
-function isInPossibleCycle({ ticks }: StalledTopic, { wait: { lane }, chain }: Waiter): boolean {
-  if (lane.stillTicks >= STALL_TICKS) return chain.possible >= CYCLE_LENGTH
+function isInPossibleCycle({ ticks }: StalledTopic, { wait, chain }: Waiter): boolean {
+  const { stillTicks, ticksSinceCycle, stillTicksInCycle } = wait.lane.cycle
+  if (stillTicks >= STALL_TICKS) return chain.possible >= CYCLE_LENGTH
   // A member whose tick came first may have made room, and moved this queue. Both need room to work in parallel.
-  return lane.ticksSinceCycle <= 1 && (ticks === STALL_TICKS || lane.stillTicksInCycle >= STALL_TICKS)
+  return ticksSinceCycle <= 1 && (ticks === STALL_TICKS || stillTicksInCycle >= STALL_TICKS)
 }
 
 /**
@@ -228,28 +229,28 @@ function isInPossibleCycle({ ticks }: StalledTopic, { wait: { lane }, chain }: W
  * stop and move together. If one of them has moved without the other, the subscriber is merely slow.
  */
 function mayHideCycle({ topic, ticks }: StalledTopic, { handlerTopic, lane }: PublisherWait): boolean {
-  const earlierTicks = ticks - lane.stillTicks
-  if (lane.hasMoved) return earlierTicks === 0
+  const earlierTicks = ticks - lane.cycle.stillTicks
+  if (lane.cycle.hasMoved) return earlierTicks === 0
   // A call may have worked for a while before it filled the queue. An unknown publisher gets less
   // benefit of the doubt, since it may have nothing to do with the stall.
   return earlierTicks >= -1 && (handlerTopic === topic || earlierTicks <= STALL_TICKS)
 }
 
 function hasPassedTrials({ lane }: PublisherWait): boolean {
-  return lane.hasMoved && lane.trials >= MIN_TRIALS
+  return lane.cycle.hasMoved && lane.cycle.trials >= MIN_TRIALS
 }
 
 function releaseHiddenCycle(stalledTopic: string, waiter: Waiter, spareBytes: number): void {
   const { lane } = waiter.wait
   const isConfirmed = hasPassedTrials(waiter.wait)
-  const totalBytes = isConfirmed ? Number.POSITIVE_INFINITY : TRIAL_BYTES.at(lane.trials)
+  const totalBytes = isConfirmed ? Number.POSITIVE_INFINITY : TRIAL_BYTES.at(lane.cycle.trials)
   if (spareBytes <= 0 || totalBytes === undefined) return
   // A loop has no last part, and would use up the room of the last trial in any long pause.
   if (waiter.isUnrelatedLoop && !isConfirmed && totalBytes > 0) return
-  if (lane.trials === 0) lane.bytesBeforeTrials = lane.bytes
-  const extraBytes = Math.max(0, lane.bytesBeforeTrials + totalBytes - lane.bytes)
-  lane.trials += 1
-  lane.hasMoved = false
+  if (lane.cycle.trials === 0) lane.cycle.bytesBeforeTrials = lane.bytes
+  const extraBytes = Math.max(0, lane.cycle.bytesBeforeTrials + totalBytes - lane.bytes)
+  lane.cycle.trials += 1
+  lane.cycle.hasMoved = false
   releaseWithLaterCalls(stalledTopic, waiter, Math.min(spareBytes, extraBytes))
 }
 
@@ -261,7 +262,7 @@ function releaseWithLaterCalls(stalledTopic: string, { wait, outbox }: Waiter, e
 
 /** Handlers that wait for a queue that moves are not stuck, however long they take. */
 function isProgressOf({ topic }: Stall, { handlerTopic, ticks, lane }: PublisherWait): boolean {
-  return lane.stillTicks < LAST_RESORT_TICKS && (handlerTopic === topic || ticks >= STUCK_TICKS / 2)
+  return lane.cycle.stillTicks < LAST_RESORT_TICKS && (handlerTopic === topic || ticks >= STUCK_TICKS / 2)
 }
 
 function growthOf({ wait, outbox }: Waiter): number {

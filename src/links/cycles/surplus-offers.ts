@@ -49,7 +49,7 @@ export class SurplusOffers {
     const isDue = this.#context.environment.now() >= this.#dueAt
     for (const { ledger, link } of this.#sender.peers)
       for (const lane of ledger.outbox.throttledLanes) {
-        if (lane.wasRaised || hasCycleBacklog(lane)) this.#lateLanes.add(lane)
+        if (lane.cycle.wasRaised || hasCycleBacklog(lane)) this.#lateLanes.add(lane)
         // To repeat the offer for a queue of the usual length would end the backpressure.
         if (isDue && this.#lateLanes.delete(lane)) offerSurplus(link, lane)
       }
@@ -77,5 +77,5 @@ export function offerSurplus(link: Link | undefined, { topic, bytes }: Lane): vo
 
 /** The handlers of a possible cycle also have to work off the room that its other members have got. */
 function hasCycleBacklog(lane: Lane): boolean {
-  return lane.ticksSinceCycle < CYCLE_BACKLOG_TICKS && lane.waitOf(NO_HANDLER) === undefined
+  return lane.cycle.ticksSinceCycle < CYCLE_BACKLOG_TICKS && lane.waitOf(NO_HANDLER) === undefined
 }

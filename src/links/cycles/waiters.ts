@@ -19,7 +19,9 @@ export function waitersByHandler(peers: readonly Peer[]): Map<string, Waiter[]> 
   for (const { name, ledger, link } of peers)
     for (const wait of ledger.outbox.waits) {
       // A receiver of Folkmoot 0.7 or older reports nothing.
-      const chain = link?.supports('waitChains') ? wait.lane.chain : { possible: CYCLE_LENGTH, certain: 0 }
+      const chain = link?.supports('waitChains')
+        ? wait.lane.cycle.chain
+        : { possible: CYCLE_LENGTH, certain: 0 }
       const waiters = byHandler.get(wait.handlerTopic) ?? []
       waiters.push({ wait, outbox: ledger.outbox, link, chain, member: name, isUnrelatedLoop: false })
       byHandler.set(wait.handlerTopic, waiters)

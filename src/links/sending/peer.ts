@@ -8,6 +8,7 @@ import { BoundedSet } from '../../util/bounded-map.ts'
 import { type Greeting, SOLE_PROCESS } from '../../wire/messages/link-opener.ts'
 import type { Dialer } from '../connection/dialer.ts'
 import { ANY_PROCESS, type Outgoing } from '../connection/outbox.ts'
+import type { Wait } from '../connection/wait.ts'
 import type { LinkContext } from '../context.ts'
 import { HANDSHAKE_TIMEOUT_TICKS } from '../frames/protocol.ts'
 import type { LinkInfo } from '../types.ts'
@@ -37,8 +38,8 @@ export interface Publication {
   /** The topic of the handler that publishes, if that topic has ever stalled while publishers were waiting. */
   readonly handlerTopic: string
   readonly isInCycle: boolean
-  /** They resolve when long queues have room. */
-  readonly waits: { readonly ended: Promise<void> }[]
+  /** They end when long queues have room. */
+  readonly waits: Wait[]
   /** Links that have queued a broadcast, and have not been asked to write. */
   readonly links: OutboundLink[]
 }
