@@ -295,13 +295,13 @@ test('lets a subscriber drain after its pause has outlasted the drain of a long 
 })
 
 test('paces and finishes the publishers of 6,000 topics', async (t) => {
-  const [topics, count] = [6_000, 4]
+  const [topics, count] = [6_000, 8]
   const { sim, middle, sink, assertAllArrive } = await scene(t)
   const outputs = Array.from({ length: topics }, (_, i) => ({ ...SINK, topic: `room ${i}` }))
-  for (const { topic } of outputs) sink.consume(topic, { ms: 1 })
+  for (const { topic } of outputs) sink.consume(topic, { ms: 500 })
   await sim.advance('1s')
-  await sim.settled(Promise.all(outputs.map((output) => middle.produce(output, count, 2 * KiB))))
+  await sim.settled(Promise.all(outputs.map((output) => middle.produce(output, count, 8_000))))
   await assertAllArrive(topics * count)
-  // One message of each topic takes about 16 MiB.
-  assert.ok(middle.figures().peakMiB < 20, `${middle.figures().peakMiB} MiB were queued`)
+  // One message of each topic takes about 50 MiB, and a second one would not fit.
+  assert.ok(middle.figures().peakMiB < 55, `${middle.figures().peakMiB} MiB were queued`)
 })
