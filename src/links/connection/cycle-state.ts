@@ -11,6 +11,8 @@ export class CycleState {
   /** Ticks since a grant has ended a possible cycle, and the `stillTicks` at that time. */
   ticksSinceCycle = Number.POSITIVE_INFINITY
   stillTicksInCycle = 0
+  /** Whether room was held back for a tick, so that the cycle could be confirmed. That happens once. */
+  hasWaitedForCount = false
   /** The size up to which released publishers do not wait again, by the topic of their handler. */
   raisedLimits: Map<string, number> | undefined
   /** How often publishers were released to test for a hidden cycle, since they last got room in the usual way. */

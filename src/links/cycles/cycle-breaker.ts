@@ -145,12 +145,15 @@ export class CycleBreaker {
         stall.runningCalls().some(({ arrivedAt }) => arrivedAt <= slowRequestAt)
       let possible = mayAwaitRequest ? CYCLE_LENGTH : 0
       let certain = 0
-      for (const { wait, chain } of waiters) {
+      for (const { wait, outbox, chain } of waiters) {
         if (wait.lane.cycle.stillTicks < REPORT_TICKS) continue
         possible = Math.max(possible, chain.possible + 1)
         if (own === undefined) continue
         certain = Math.max(certain, chain.certain + 1)
-        if (chain.certain >= MIN_STEP_CHAIN_LENGTH) this.#addStep(stall.topic, wait)
+        if (chain.certain < MIN_STEP_CHAIN_LENGTH) continue
+        this.#addStep(stall.topic, wait)
+        // If only the first member got more room, the members would work in turn.
+        if (!outbox.hasRoomForCycle(wait.lane.topic, stall.topic)) wait.lane.cycle.isOverfull = true
       }
       stall.caller.onWaiting(stall.topic, writeWaitChain({ possible, certain }))
       return [stall, waiters]
@@ -179,11 +182,20 @@ export class CycleBreaker {
       else if (!outbox.releaseOverfull(wait)) offerSurplus(waiter.link, wait.lane)
     } else if (cycle.stillTicks >= LAST_RESORT_TICKS) {
       if (spareBytes > 0) releaseWithLaterCalls(stalledTopic, waiter, spareBytes)
+    } else if (this.#mayBecomeCertain(stall, waiter)) {
+      cycle.hasWaitedForCount = true
     } else if (isInPossibleCycle(stall, waiter)) {
       this.#growPossibleCycle(stalledTopic, waiter, spareBytes)
     } else if (mayHideCycle(stall, wait) && this.#isTrialDue(waiter)) {
       releaseHiddenCycle(stalledTopic, waiter, spareBytes - wait.bytes)
     }
+  }
+
+  /** Room in the tick of a handler's first report would end the count that confirms its cycle. */
+  #mayBecomeCertain({ topic }: StalledTopic, { wait: { handlerTopic, ticks, lane } }: Waiter): boolean {
+    const { hasWaitedForCount, ticksSinceCycle, stillTicks } = lane.cycle
+    if (hasWaitedForCount || ticksSinceCycle >= STUCK_TICKS || stillTicks < STALL_TICKS) return false
+    return handlerTopic === topic && ticks <= 1 && !this.isStep(topic, lane.topic)
   }
 
   #isTrialDue({ wait, isUnrelatedLoop }: Waiter): boolean {

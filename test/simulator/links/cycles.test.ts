@@ -52,8 +52,9 @@ async function lockedJobs(t: TestContext, jobs: number, parts: number, bytes: nu
   const [publisher, subscriber] = sim.nodes.map(({ cluster }) => cluster)
   let lock: Promise<unknown> = Promise.resolve()
   const locked = (work: () => unknown) => () => {
-    lock = lock.then(work)
-    return lock
+    const result = lock.then(work)
+    lock = result.catch(() => undefined)
+    return result
   }
   let stored = 0
   const split = async () => {
@@ -182,10 +183,14 @@ test('uses the room that an overfull cycle gets back', async (t) => {
 })
 
 for (const [work, seconds] of [
-  // Without any wait, the calls of each member take 48, 133 and 77 s.
+  // Without any wait, the calls of each member take 48, 133, 77, 48 and 43 s.
   [{ parts: 15, bytes: 9_000, ms: 200, concurrency: 1, budget: SMALL_BUDGET }, 53],
   [{ parts: 11, bytes: 33_574, ms: 1_003, concurrency: 1 }, 138],
   [{ parts: 15, bytes: 27_628, ms: 7_723, concurrency: 32 }, 80],
+  // Both queues become overfull.
+  [{ parts: 6, bytes: 892_252, ms: 1_126, concurrency: 1 }, 55],
+  // Each call fits into the room for a possible cycle, while the first calls wait for a certain one.
+  [{ parts: 12, bytes: 109_930, ms: 1_085, concurrency: 4 }, 50],
 ] as const)
   test(`gives room to both members of a cycle, so that handlers of ${work.ms} ms work in parallel`, async (t) => {
     const { sim, finishedParts } = await splitJobs(t, work)
