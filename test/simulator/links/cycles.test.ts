@@ -88,6 +88,19 @@ test('loses no part of a cycle through a lock in a drain that is shorter than th
   assert.equal(storedParts(), 160)
 })
 
+for (const atMs of [500, 3_000, 7_000])
+  test(`loses no part of a cycle through a lock, with a partition ${atMs} ms into a drain`, async (t) => {
+    const { sim, publisher, storedParts } = await lockedJobs(t, 4, 40, 65_536)
+    const drained = publisher.drain()
+    await sim.advance(atMs)
+    sim.partition([sim.nodes[0]])
+    await sim.advance(600)
+    sim.heal()
+    assert.equal((await sim.settled(drained)).how, 'done')
+    await sim.settled(publisher.shutdown())
+    assert.equal(storedParts(), 160)
+  })
+
 for (const [jobs, parts] of [
   [120, 1],
   [40, 3],
