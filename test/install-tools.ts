@@ -15,5 +15,5 @@ async function installNodes(): Promise<void> {
 await Promise.all([installNodes(), hosts(), consumer(), IS_RELEASE && bundlers()])
 const releases = IS_RELEASE
   ? (Object.keys(RELEASES) as Release[])
-  : (['0.3.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0'] as const)
+  : (['0.3.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0', '0.8.0'] as const)
 for (const release of releases) releasedFolder(release)

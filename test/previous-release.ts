@@ -39,19 +39,7 @@ const SUBJECTS = [
 ]
 
 /** Titles of tests that expect a result which was wrong or is no longer supported, with the reason. */
-export const OUTDATED_TESTS = new Map<string, string>([
-  ['handleSignals()', 'an until that was missing at the call is looked for again'],
-  ['consulPool(), consul() and setServices()', 'a failed connection looks for renewed certificates'],
-  ['etcd()', 'a login and a failed connection look for renewed credentials'],
-  [
-    'candidates of several names query the prefix that these share',
-    'a few names no longer read the keys of others',
-  ],
-  [
-    'keeps the backpressure of a pipeline whose last stage has paused, and loses nothing',
-    'a pause no longer lengthens the queue',
-  ],
-])
+export const OUTDATED_TESTS = new Map<string, string>()
 
 /** Returns the directory `dist` of the copy. */
 function copyRelease(): string {

@@ -18,16 +18,17 @@ export const RELEASES = {
   '0.5.0': '061c3965e6c2a9eca3d54a8ca99ddb7535951a96',
   '0.6.0': '0506646e9cc67f25234b2ec3be43713ae08b25fe',
   '0.7.0': 'abff7df10bc2a52912db58e0571e0f6c06e5c922',
+  '0.8.0': '6c0435d1a33ae905d40e848c538bad8901c9fb80',
 } as const
 export type Release = keyof typeof RELEASES
 
 /** The control of the benchmarks and of the stage `compatibility`. */
-export const PREVIOUS_RELEASE = '0.7.0' satisfies Release
+export const PREVIOUS_RELEASE = '0.8.0' satisfies Release
 
 /** The releases with requests and published messages. Only the release run covers the older ones. */
 export const LINKED_RELEASES: readonly Release[] = IS_RELEASE
-  ? ['0.4.0', '0.5.0', '0.6.0', '0.7.0']
-  : ['0.7.0']
+  ? ['0.4.0', '0.5.0', '0.6.0', '0.7.0', '0.8.0']
+  : [PREVIOUS_RELEASE]
 
 /** Those that also have presence, PostgreSQL, and today's protocols of `share` and Socket.IO. */
 export const RECENT_RELEASES: readonly Release[] = LINKED_RELEASES.filter((release) => release !== '0.4.0')

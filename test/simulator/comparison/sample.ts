@@ -12,7 +12,7 @@ export function testSample(
   histories: Readonly<Record<string, number>>,
   fault: { row: string; figure: string },
 ): void {
-  describe('beside 0.6.0 and 0.7.0', { skip: withoutReleased }, () => {
+  describe('beside the previous release', { skip: withoutReleased }, () => {
     const rows = simulatedRows(suiteScope())
     const rowOf = (name: string): Row =>
       rows.find((row) => row.name === name) ?? assert.fail(`no row ${name}`)

@@ -7,7 +7,7 @@ import type { Release } from '../../support/released.ts'
 import type { Scope } from '../../support/servers/programs.ts'
 
 /** The releases with which every row is compared. */
-export const CONTROLS: readonly Release[] = ['0.6.0', '0.7.0']
+export const CONTROLS: readonly Release[] = ['0.8.0']
 
 export interface Build {
   /** Undefined for the build under test. */

@@ -69,7 +69,7 @@ export function overloadRows(scope: Scope): Row[] {
   const fitting: Omit<Row, 'name'> = {
     ...excessive,
     // 0.5.0 has no pacing, so it shows what can be answered.
-    releases: ['0.5.0', ...CONTROLS],
+    releases: ['0.5.0', '0.6.0', ...CONTROLS],
     tolerances: { [NEEDLESS_FAILURES]: { factor: 1.25, margin: 10, keepsZero: true }, ...TOLERANCES },
   }
   const rowOf = (name: string, kind: Omit<Row, 'name'>): Row => ({
