@@ -108,7 +108,7 @@ test('draws only existing files in the paths of docs/development.md', () => {
 })
 
 test('names only existing files in docs/development.md', () => {
-  const [, table] = textOf('docs/development.md').split('## Layout')
+  const [, table] = textOf('docs/development.md').split('## The path of a crash')
   const files = [...table.matchAll(/`((?:\w[\w-]*\/)+(?:[\w-]+\.ts)?)`/g)].map(([, file]) => file)
   assert.ok(files.length > 30, 'the table is read')
   const folders = readdirSync(join(root, 'src'), { withFileTypes: true }).filter((one) => one.isDirectory())
@@ -119,6 +119,17 @@ test('names only existing files in docs/development.md', () => {
   )
   assert.deepEqual(
     files.filter((file) => !existsSync(join(root, 'src', file)) && !existsSync(join(root, file))),
+    [],
+  )
+})
+
+test('names only existing files in docs/internals/mechanisms.md', () => {
+  const files = [...textOf('docs/internals/mechanisms.md').matchAll(/`([\w/-]+\.ts)`/g)].map(
+    ([, file]) => file,
+  )
+  assert.ok(files.length > 5, 'the tables are read')
+  assert.deepEqual(
+    files.filter((file) => !existsSync(join(root, 'src', file))),
     [],
   )
 })
