@@ -57,7 +57,7 @@ const isExempt = anyOf({ connection: ['open'] }, { isLeaving: YES }, { isNameCon
 const isAgreed = anyOf({ witness: ['watcher', 'member'] }, { memberCount: [2, 3] }, { isLastMember: YES })
 const REFUSES = { connection: ['none'], isRefused: YES, isRestartPending: NO } as const
 
-/** The table in `docs/reference/protocol.md`: what was observed, and for how long the checks must fail. */
+/** The table in `docs/internals/membership.md`: what was observed, and for how long the checks must fail. */
 const DEATHS: readonly [Verdict, (seen: Observations) => boolean, number][] = [
   ['disconnected', anyOf({ connection: ['closed'], witness: ['watcher'] }), 0],
   ['disconnected', anyOf({ connection: ['closed'], isRefused: YES, memberCount: [2] }), 750],
@@ -92,7 +92,7 @@ test('declares a member dead exactly in the cases of the table', () => {
 })
 
 test('has the rows of this table in the reference', () => {
-  const documented = rowsOf(textOf('docs/reference/protocol.md'))
+  const documented = rowsOf(textOf('docs/internals/membership.md'))
     .filter(([connection]) => connection === 'Closed' || connection === 'None')
     .map(([connection, , , , after]) => [
       connection === 'Closed' ? 'disconnected' : 'refused',
