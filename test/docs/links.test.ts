@@ -1,9 +1,18 @@
 /** Links between the pages lead to files and headings that exist. */
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
-import { dirname, join, normalize } from 'node:path'
+import { join } from 'node:path'
 import { test } from 'node:test'
-import { anchorOf, blocksOf, pages, root, rowsOf, textOf } from './pages.ts'
+import { anchorOf, blocksOf, linksOf, pages, root, rowsOf, textOf } from './pages.ts'
+
+const manifest: { description: string; files: string[] } = JSON.parse(textOf('package.json'))
+
+/** `packaging/package.test.ts` checks the links in the real package too, but needs a full build. */
+function isShipped(path: string): boolean {
+  const isIn = (entry: string) => path === entry || path.startsWith(`${entry}/`)
+  if (manifest.files.some((entry) => entry.startsWith('!') && isIn(entry.slice(1)))) return false
+  return /^(README|LICENSE)/.test(path) || manifest.files.some(isIn)
+}
 
 const anchors = new Map<string, string[]>()
 
@@ -20,13 +29,11 @@ test('leads from every relative link to a file and a heading', () => {
   const dead: string[] = []
   let count = 0
   for (const page of [...pages, 'CHANGELOG.md']) {
-    for (const [, target] of textOf(page).matchAll(/\]\((?!https?:)([^)\s]+)\)/g)) {
+    for (const { path, anchor } of linksOf(page)) {
       count += 1
-      const [file, anchor] = target.split('#')
-      const path = file === '' ? page : normalize(join(dirname(page), file))
       const isThere = existsSync(join(root, path))
       if (!isThere || (anchor !== undefined && !anchorsOf(path).includes(anchor)))
-        dead.push(`${page}: ${target}`)
+        dead.push(`${page}: ${path}#${anchor ?? ''}`)
     }
   }
   assert.deepEqual(dead, [])
@@ -40,13 +47,32 @@ test('has the same figures in the Korean README', () => {
   assert.deepEqual(figuresOf('README.ko.md'), figuresOf('README.md'))
 })
 
-test('links every page from the index, or from the table of entry points', () => {
-  const links = textOf('docs/README.md') + textOf('docs/reference/cluster.md').replaceAll('(../api/', '(api/')
-  const listed = pages.filter((page) => page.startsWith('docs/') && page !== 'docs/README.md')
+test('leads from no page of the package to a file that the package lacks', () => {
+  const dead = [...pages, 'CHANGELOG.md'].filter(isShipped).flatMap((page) =>
+    linksOf(page)
+      .filter(({ path }) => !isShipped(path))
+      .map(({ path }) => `${page}: ${path}`),
+  )
+  assert.deepEqual(dead, [])
+})
+
+test("links every page from the index, the table of entry points, or the contributors' first page", () => {
+  const indexes = ['docs/README.md', 'docs/CONTRIBUTING.md']
+  const pathsIn = (page: string) => linksOf(page).map(({ path }) => path)
+  const linked = [
+    ...indexes,
+    ...pathsIn('docs/README.md'),
+    ...pathsIn('docs/reference/cluster.md').filter((path) => path.startsWith('docs/api/')),
+    ...pathsIn('docs/CONTRIBUTING.md').filter((path) => !isShipped(path)),
+  ]
   assert.deepEqual(
-    listed.filter((page) => !links.includes(`(${page.slice('docs/'.length)})`)),
+    pages.filter((page) => page.startsWith('docs/') && !linked.includes(page)),
     [],
   )
+})
+
+test("describes the package with the README's first sentence", () => {
+  assert.equal(manifest.description, textOf('README.md').split('\n')[2])
 })
 
 test('has the same code and links in the Korean README', () => {
@@ -54,6 +80,6 @@ test('has the same code and links in the Korean README', () => {
   const codeOf = (page: string) =>
     blocksOf(page).map(({ info, code }) => ({ info, code: code.replace(/ +(#|\/\/) .*/g, '') }))
   assert.deepEqual(codeOf('README.ko.md'), codeOf('README.md'))
-  const linksOf = (page: string) => [...textOf(page).matchAll(/\]\((docs\/[^)]+)\)/g)].map(([, link]) => link)
-  assert.deepEqual(linksOf('README.ko.md'), linksOf('README.md'))
+  const docsLinksOf = (page: string) => linksOf(page).filter(({ path }) => path.startsWith('docs/'))
+  assert.deepEqual(docsLinksOf('README.ko.md'), docsLinksOf('README.md'))
 })

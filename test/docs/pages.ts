@@ -1,6 +1,6 @@
 /** The pages of the documentation, and their code blocks. */
 import { readdirSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, posix } from 'node:path'
 import { checkout } from '../support/checkout.ts'
 
 export const root = checkout
@@ -25,6 +25,14 @@ export const pages: readonly string[] = [
 
 export function textOf(page: string): string {
   return readFileSync(join(root, page), 'utf8')
+}
+
+/** The relative links and pictures of a page. Each `path` starts at the same root as `page`. */
+export function linksOf(page: string, text = textOf(page)): { path: string; anchor: string | undefined }[] {
+  return [...text.matchAll(/(?:\]\(|\bsrc(?:set)?=")(?!https?:)([^)"\s]+)[)"]/g)].map(([, target]) => {
+    const [file, anchor] = target.split('#')
+    return { path: file === '' ? page : posix.join(posix.dirname(page), file), anchor }
+  })
 }
 
 export function blocksOf(page: string): Block[] {

@@ -5,13 +5,13 @@
 import assert from 'node:assert/strict'
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdirSync, readdirSync, readFileSync, statSync, symlinkSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
 import { publint } from 'publint'
 import { formatMessage } from 'publint/utils'
-import { blocksOf } from '../docs/pages.ts'
+import { blocksOf, linksOf } from '../docs/pages.ts'
 import { eventually } from '../support/eventually.ts'
 import { startMember } from '../support/members.ts'
 import {
@@ -70,6 +70,25 @@ test('contains the library, the threads, the command and the documentation', { s
   for (const thread of ['detector', 'gossip', 'dispatch', 'member']) {
     assert.ok(named.includes(`lib/${thread}.js`), thread)
   }
+})
+
+test("contains no contributors' page, and every file that its pages link to", { skip }, async () => {
+  const folder = await installed()
+  const shipped = (await filesOf()).map(([name]) => name).filter((name) => name.endsWith('.md'))
+  assert.deepEqual(
+    shipped.filter((page) =>
+      /CONTRIBUTING|development|testing-folkmoot|comparing-releases|mechanisms/.test(page),
+    ),
+    [],
+  )
+  const links = shipped.flatMap((page) =>
+    linksOf(page, readFileSync(join(folder, page), 'utf8')).map(({ path }) => ({ page, path })),
+  )
+  assert.ok(links.length > 100, 'the pages are read')
+  assert.deepEqual(
+    links.filter(({ path }) => !existsSync(join(folder, path))),
+    [],
+  )
 })
 
 test('contains no path of the checkout that built it', { skip }, async () => {
