@@ -35,3 +35,16 @@ for (const [mistake, warning] of Object.entries({
   test(`a drain that is not done causes a warning: ${mistake}`, async () => {
     assert.match((await run(mistake)).stderr, warning)
   })
+
+for (const mistake of ['a framework that exits', 'an exit in an earlier listener'])
+  test(`one line reports an exit before the leave: ${mistake}`, async () => {
+    assert.match(
+      (await run(mistake)).stderr,
+      /^folkmoot: .* before its member has left.*process\.exit\(\).*\n$/,
+    )
+  })
+
+for (const exit of ['an exit after an own drain', 'an exit when it has ended'])
+  test(`${exit} causes no warning`, async () => {
+    assert.equal((await run(exit)).stderr, '')
+  })

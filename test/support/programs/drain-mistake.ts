@@ -33,6 +33,11 @@ if (mistake === 'an exit right after the drain') {
   await cluster.drain({ until: throws })
   process.exit()
 }
+if (mistake === 'an exit in an earlier listener') process.on('SIGTERM', () => process.exit())
+if (mistake === 'a framework that exits') process.on('SIGTERM', () => server.close(() => process.exit()))
+if (mistake === 'an exit after an own drain')
+  process.on('SIGTERM', () => cluster.drain().then(() => process.exit()))
+if (mistake === 'an exit when it has ended') options[mistake] = { ended: () => process.exit() }
 const member = mistake === 'a missing await' ? created : cluster
 Reflect.apply(handleSignals, undefined, [member, options[mistake] ?? options.none])
 if (mistake === 'an earlier leave') await cluster.leave()
