@@ -106,9 +106,12 @@ const server = createServer(async (request, response) => {
   }
 })
 
+function closeServer() {
+  // Otherwise a connection that is busy now would stay open after its response.
+  server.keepAliveTimeout = 1
+  return new Promise((resolve) => server.close(resolve))
+}
+
 await cluster.waitForJoin()
-handleSignals(cluster, {
-  drain: { until: () => new Promise((resolve) => server.close(resolve)) },
-  ended: () => server.closeAllConnections(),
-})
+handleSignals(cluster, { drain: { until: closeServer }, ended: () => server.closeAllConnections() })
 server.listen(Number(PORT), HOST, () => console.log(`${NAME} is ready at http://${HOST}:${PORT}`))

@@ -5,6 +5,7 @@ import { cpSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import type { ClusterOptions } from 'folkmoot'
 import { blocksOf, root } from '../docs/pages.ts'
@@ -23,7 +24,7 @@ cpSync(join(root, 'docs', 'examples'), examples, { recursive: true })
 const importOf = (file: string) => `import '${pathToFileURL(join(examples, file))}'`
 
 /** Starts the program as the member `web`, and a member that it joins. */
-async function joined(t: TestContext, file: string) {
+async function joined(t: TestContext, file: string, addition = '') {
   const options: ClusterOptions = ['server.mjs', 'fastify.mjs'].includes(file)
     ? { label: 'web.production', encryptionKeys: [CLUSTER_KEY] }
     : {}
@@ -32,7 +33,7 @@ async function joined(t: TestContext, file: string) {
   const SEEDS = addressOf(peer)
   const variables = { ...env, NAME: 'web', CLUSTER_PORT: '0', SEEDS, ENVIRONMENT: 'production', CLUSTER_KEY }
   const code = EXAMPLES.includes(file) ? importOf(file) : recipe(file)
-  const program = start(t, code, { args: ['web', SEEDS], env: variables })
+  const program = start(t, `${code}\n${addition}`, { args: ['web', SEEDS], env: variables })
   const printed = await program.prints(/web is ready|(http:\/\/|^)127\.0\.0\.1:\d+(?=\n)/)
   const [web] = await peer.waitFor({ name: 'web', ready: true }, 1)
   const served = web.tags.http
@@ -58,6 +59,49 @@ describe('exits after its drain although clients are silent', { skip, concurrenc
       program.child.kill('SIGTERM')
       await program.exits(0)
       await peer.waitFor({ name: 'web', status: 'left' }, 1)
+    })
+})
+
+/**
+ * Holds back the response to a request until the server has begun to close, and makes it larger than the
+ * buffers of the kernel. The server keeps connections alive for as long as Fastify does.
+ */
+const LATE_RESPONSE_BYTES = 2 ** 24
+const LATE_RESPONSE = `
+  import { subscribe as onHttp } from 'node:diagnostics_channel'
+  onHttp('http.server.request.start', ({ response, server }) => {
+    server.keepAliveTimeout = 72_000
+    const { end, writeHead } = response
+    response.writeHead = () => response
+    response.end = () => {
+      response.removeHeader('content-length')
+      writeHead.call(response, 200, { 'content-length': ${LATE_RESPONSE_BYTES} })
+      console.log('the request is under way')
+      const timer = setInterval(() => {
+        if (server.listening) return
+        clearInterval(timer)
+        // The first turns of close() are over.
+        setTimeout(() => end.call(response, Buffer.alloc(${LATE_RESPONSE_BYTES})), 200)
+      }, 10)
+    }
+  })
+  console.log('responses are late')`
+
+describe('finishes its drain although a client keeps its connection', { skip, concurrency: 2 }, () => {
+  for (const file of [...EXAMPLES, ...RECIPES].filter((file) => file !== 'job.mjs'))
+    test(file, async (t) => {
+      const { program, url } = await joined(t, file, LATE_RESPONSE)
+      await program.prints(/responses are late/)
+      const socket = connect(Number(url.port), url.hostname)
+      t.after(() => socket.destroy())
+      socket.write('GET / HTTP/1.1\r\nhost: web\r\n\r\n')
+      await program.prints(/the request is under way/)
+      program.child.kill('SIGTERM')
+      // A slow client must get its whole response, which closeIdleConnections() would cut off.
+      for await (const _chunk of socket) await sleep(5)
+      assert.ok(socket.bytesRead > LATE_RESPONSE_BYTES, `${socket.bytesRead} bytes`)
+      await program.exits(0)
+      assert.doesNotMatch(program.output(), /drain: /)
     })
 })
 

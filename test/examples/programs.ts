@@ -33,6 +33,7 @@ export function start(t: TestContext, code: string, { args = [''], env = {}, nam
   const closed = once(child, 'close')
   return {
     child,
+    output: () => output,
     prints: (pattern: RegExp) =>
       eventually(
         () => `${pattern} in ${output}`,

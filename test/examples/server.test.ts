@@ -1,6 +1,6 @@
 /** The program and the framework recipes of the guide "Deployment". */
 import assert from 'node:assert/strict'
-import { spawnSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { dirname, join } from 'node:path'
@@ -10,6 +10,7 @@ import { startLocal } from '../share/local-members.ts'
 import { eventually } from '../support/eventually.ts'
 import { addressOf, folderOf } from '../support/local.ts'
 import { pair, withoutNamespaces } from '../support/networks/virtual-network.ts'
+import { inNamespace, NetworkNamespace } from '../support/processes/namespaces.ts'
 import { withoutProgram } from '../support/tools.ts'
 import { startBystanders } from './bystanders.ts'
 import { http, skip } from './instances.ts'
@@ -93,10 +94,35 @@ describe('deployment', { skip, concurrency: 2 }, () => {
   test('the guide lists the variables of the server, and its manifests set the required ones', () => {
     const read = [...textOf('docs/examples/server.mjs').matchAll(/^const \{(.*)\} = (?:process\.)?env$/gm)]
     const names = read.flatMap(([, list]) => list.match(/\b[A-Z][A-Z_]+/g) ?? [])
-    assert.equal(names.length, 9)
+    assert.equal(names.length, 10)
     for (const name of names) assert.ok(textOf(GUIDE).includes(`\`${name}\``), name)
     for (const { code } of blocksOf(GUIDE).filter(({ info }) => info === 'yaml'))
       for (const name of ['ENVIRONMENT', 'CLUSTER_KEY', 'SEEDS']) assert.ok(code.includes(name), name)
+  })
+
+  test('a busy link moves behind the network policy of the guide', { skip: withoutNamespaces }, async (t) => {
+    const policy = textOf(GUIDE).match(/kind: NetworkPolicy[^`]*/)?.[0] ?? assert.fail()
+    const rules = policy.split(/^ {4}- /m).slice(1)
+    for (const rule of rules) assert.match(rule, /ports: /, 'no rule opens all ports')
+    const ports = [...policy.matchAll(/port: (\d+)(?!\d|, protocol: UDP)/g)].map(([, port]) => port)
+    const { namespace } = new NetworkNamespace(t)
+    const [ip, ...inside] = inNamespace(namespace)
+    const chain = 'add chain inet f i { type filter hook input priority 0; }'
+    const rule = `add rule inet f i tcp flags & (syn|ack) == syn tcp dport != { ${ports} } drop`
+    execFileSync(ip, [...inside, 'nft', `add table inet f; ${chain}; ${rule}`])
+    const code = `${textOf('docs/examples/server.mjs')}
+      cluster.subscribe('echo', () => '')
+      if (NAME === 'two') {
+        await cluster.waitFor({ tags, ready: true }, 2)
+        while (cluster.links()[0]?.path !== 'direct') await cluster.request('one', 'echo').catch(() => {})
+        console.log('the link is direct')
+      }`
+    const pod = (NAME: string, HOST: string) => {
+      const env = { ENVIRONMENT: 'production', CLUSTER_KEY, NAME, HOST, BIND: HOST, SEEDS: '127.0.0.11' }
+      return start(t, code, { env, namespace })
+    }
+    await pod('one', '127.0.0.11').prints(/one is ready/)
+    await pod('two', '127.0.0.12').prints(/the link is direct/)
   })
 
   test('the recipe for NestJS becomes ready, and leaves and exits on SIGTERM', async (t) => {

@@ -8,6 +8,8 @@ import { assertEpisode } from './short-run.ts'
 for (const [name, episode] of Object.entries(MEMORY_EPISODES))
   test(`fits its memory limit: ${name}`, (t) => assertEpisode(t, episode))
 
-test('the manifest of the guide sets the limit that is tested', () => {
-  assert.ok(textOf('docs/guide/deployment.md').includes(`limits: { memory: ${MEMORY_LIMIT / 2 ** 20}Mi }`))
+test('the manifest of the guide allows the tested memory, and what Troubleshooting calls normal', () => {
+  const limitMib = Number(/limits: \{ memory: (\d+)Mi \}/.exec(textOf('docs/guide/deployment.md'))?.[1])
+  assert.ok(limitMib >= MEMORY_LIMIT / 2 ** 20)
+  assert.ok(limitMib > Number(/an RSS of (\d+) MiB/.exec(textOf('docs/guide/troubleshooting.md'))?.[1]))
 })
