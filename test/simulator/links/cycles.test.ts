@@ -1,4 +1,4 @@
-/** Handlers with `concurrency` that publish to each other make progress in a simulation too. */
+/** Handlers with `concurrency` that publish to each other finish, if their messages fit the limit of a queue. */
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import type { Message } from 'folkmoot'
@@ -40,7 +40,7 @@ test('finishes a cycle that leads through a request, before that times out', asy
   a.subscribe('job', split, { concurrency: 1 })
   b.subscribe('part', () => b.request('n1', 'job').then(() => answered++), { concurrency: 1 })
   void b.publish('job')
-  await sim.advance('4s')
+  await sim.advance('5s')
   assert.equal(answered, parts)
 })
 
@@ -77,11 +77,11 @@ for (const [jobs, parts, bytes, when = ''] of [
   test(`finishes ${jobs} jobs of ${parts} parts whose cycle leads through a lock${when}`, async (t) => {
     const { sim, publisher, storedParts } = await lockedJobs(t, jobs, parts, bytes)
     if (when !== '') publisher.drain().catch(() => undefined)
-    await sim.advance('9s')
+    await sim.advance('15s')
     assert.equal(storedParts(), jobs * parts)
   })
 
-test('loses no part of a cycle through a lock in a drain that is shorter than the trials', async (t) => {
+test('loses no part of a cycle through a lock in a drain of 5 s', async (t) => {
   const { sim, publisher, storedParts } = await lockedJobs(t, 4, 40, 65_536)
   await sim.settled(publisher.drain({ deadline: 5_000 }))
   await sim.settled(publisher.shutdown())
@@ -115,17 +115,17 @@ for (const [jobs, parts] of [
       stage.split(`step ${i}`, outputOf(i), { parts, ms: 5, concurrency: 1 })
     }
     void stages[0].produce(outputOf(0), jobs, 65_536)
-    await sim.advance('15s')
+    await sim.advance('20s')
     assert.equal(stages[1].figures().consumed, jobs * parts ** 2)
   })
 
-/** With this budget, the queue of a cycle is full at 9 MiB. */
-const SMALL_BUDGET = 32 * 2 ** 20
-const OVERFULL = { parts: 7, bytes: 300_000, ms: 200, concurrency: 1, budget: SMALL_BUDGET }
+/** Each queue has to hold about 13 MiB. */
+const LONG_QUEUES = { parts: 7, bytes: 300_000, ms: 200, concurrency: 1 }
 
 /** Two members split a job for each other twice. */
 async function splitJobs(t: TestContext, work: Splitting & { bytes: number; budget?: number }, skewMs = 150) {
-  const logger = { debug() {}, info() {}, warn() {}, error() {} }
+  const warnings: string[] = []
+  const logger = { debug() {}, info() {}, warn: (text: string) => void warnings.push(text), error() {} }
   const sim = await simulate({ nodes: 2, options: { messagingMemoryLimit: work.budget, logger } })
   t.after(() => sim.end())
   // The first message starts a member's ticks, and real members do not tick at the same moment.
@@ -140,14 +140,14 @@ async function splitJobs(t: TestContext, work: Splitting & { bytes: number; budg
     return stage
   }
   const stages = [start(0), start(1)]
-  return { sim, stages, start, finishedParts: () => stages.map((stage) => stage.figures().consumed) }
+  return {
+    sim,
+    stages,
+    warnings,
+    start,
+    finishedParts: () => stages.map((stage) => stage.figures().consumed),
+  }
 }
-
-test('finishes a cycle that needs more than half of its queues, before its handlers count as stuck', async (t) => {
-  const { sim, finishedParts } = await splitJobs(t, { ...OVERFULL, parts: 11, bytes: 65_536, ms: 0 }, 0)
-  await sim.advance('10s')
-  assert.deepEqual(finishedParts(), [121, 121])
-})
 
 test('uses all of its concurrency once a cycle moves again', async (t) => {
   const [parts, ms, concurrency] = [16, 700, 4]
@@ -157,27 +157,43 @@ test('uses all of its concurrency once a cycle moves again', async (t) => {
   assert.deepEqual(finishedParts(), [256, 256])
 })
 
-test('loses nothing in a cycle that needs more than its queues, if the subscribers have memory', async (t) => {
-  const { sim, finishedParts } = await splitJobs(t, OVERFULL)
-  await sim.advance('29s')
-  assert.deepEqual(finishedParts(), [49, 49])
+for (const work of [
+  LONG_QUEUES,
+  { parts: 15, bytes: 9_000, ms: 200, concurrency: 1 },
+  { parts: 15, bytes: 27_628, ms: 7_723, concurrency: 32 },
+  { parts: 12, bytes: 109_930, ms: 1_085, concurrency: 4 },
+  // About 23 MiB, which is just below the limit.
+  { parts: 6, bytes: 660_000, ms: 1_126, concurrency: 1 },
+])
+  test(`finishes a cycle of ${work.parts ** 2} parts of ${work.bytes} bytes without a loss`, async (t) => {
+    const { sim, stages, finishedParts } = await splitJobs(t, work)
+    await sim.until(() => finishedParts().every((count) => count === work.parts ** 2), '2m')
+    for (const stage of stages) assert.equal(stage.figures().losses, 0)
+  })
+
+test('ends a cycle that exceeds the limit, and reports its loss at both ends', async (t) => {
+  const { sim, stages, warnings } = await splitJobs(t, { ...LONG_QUEUES, budget: 32 * 2 ** 20 })
+  await sim.until(() => stages.some((stage) => stage.figures().losses > 0), '5m')
+  assert.ok(warnings.some((text) => text.includes('are being dropped')))
+  await sim.until(
+    () => sim.nodes.every(({ cluster }) => cluster.links().every((link) => !link.queuedBytes)),
+    '5m',
+  )
 })
 
 for (const atMs of [4_000, 6_000, 8_000]) {
-  test(`finishes an overfull cycle that has a partition after ${atMs} ms, and reports any loss`, async (t) => {
-    const { sim, stages } = await splitJobs(t, OVERFULL)
+  test(`finishes a cycle that has a partition after ${atMs} ms`, async (t) => {
+    const { sim, finishedParts } = await splitJobs(t, LONG_QUEUES)
     await sim.advance(atMs)
     sim.partition([sim.nodes[0]])
     await sim.advance(600)
     sim.heal()
-    await sim.advance('29s')
-    // A silent subscriber does not pace its publishers, so a full queue can drop the parts of a job.
-    for (const { consumed, losses } of stages.map((stage) => stage.figures()))
-      assert.ok(consumed >= (losses > 0 ? 42 : 49), `${consumed} parts, and ${losses} reports`)
+    await sim.advance('40s')
+    assert.deepEqual(finishedParts(), [49, 49])
   })
 
-  test(`finishes the job of a member that restarts ${atMs} ms into an overfull cycle`, async (t) => {
-    const { sim, start, finishedParts } = await splitJobs(t, OVERFULL)
+  test(`finishes the job of a member that restarts ${atMs} ms into a cycle`, async (t) => {
+    const { sim, start, finishedParts } = await splitJobs(t, LONG_QUEUES)
     await sim.advance(atMs)
     sim.nodes[1].kill()
     await sim.nodes[1].restart()
@@ -188,25 +204,3 @@ for (const atMs of [4_000, 6_000, 8_000]) {
     assert.equal(finishedParts()[0], before + 49)
   })
 }
-
-test('uses the room that an overfull cycle gets back', async (t) => {
-  const { sim, finishedParts } = await splitJobs(t, { ...OVERFULL, parts: 20, bytes: 30_000, concurrency: 4 })
-  await sim.until(() => Math.min(...finishedParts()) > 0, '10m')
-  assert.ok(Math.max(...finishedParts()) < 120, `one member has stood still: ${finishedParts()} parts`)
-})
-
-for (const [work, seconds] of [
-  // Without any wait, the calls of each member take 48, 133, 77, 48 and 43 s.
-  [{ parts: 15, bytes: 9_000, ms: 200, concurrency: 1, budget: SMALL_BUDGET }, 53],
-  [{ parts: 11, bytes: 33_574, ms: 1_003, concurrency: 1 }, 138],
-  [{ parts: 15, bytes: 27_628, ms: 7_723, concurrency: 32 }, 80],
-  // Both queues become overfull.
-  [{ parts: 6, bytes: 892_252, ms: 1_126, concurrency: 1 }, 55],
-  // Each call fits into the room for a possible cycle, while the first calls wait for a certain one.
-  [{ parts: 12, bytes: 109_930, ms: 1_085, concurrency: 4 }, 50],
-] as const)
-  test(`gives room to both members of a cycle, so that handlers of ${work.ms} ms work in parallel`, async (t) => {
-    const { sim, finishedParts } = await splitJobs(t, work)
-    await sim.advance(seconds * 1_000)
-    assert.deepEqual(finishedParts(), [work.parts ** 2, work.parts ** 2])
-  })

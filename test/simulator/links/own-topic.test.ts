@@ -8,9 +8,9 @@ import { sleep } from '../../support/pipeline-stage.ts'
 const PAYLOAD_BYTES = 128 * 1024
 const SERIAL = { concurrency: 1 }
 
-async function scene(t: TestContext, nodes: number) {
-  // A topic then drops messages at 8 MiB.
-  const sim = await simulate({ nodes, options: { messagingMemoryLimit: 32 * 2 ** 20 } })
+/** With the budget of 32 MiB, a topic drops messages at 8 MiB. */
+async function scene(t: TestContext, nodes: number, budgetMiB = 32) {
+  const sim = await simulate({ nodes, options: { messagingMemoryLimit: budgetMiB * 2 ** 20 } })
   t.after(() => sim.end())
   return { sim, clusters: sim.nodes.map(({ cluster }) => cluster) }
 }
@@ -58,7 +58,7 @@ test('waits for a slow subscriber that is not a part of the cycle', async (t) =>
 
 test('finishes a cycle whose handlers publish through a queue of the application', async (t) => {
   const jobs = 110
-  const { sim, clusters } = await scene(t, 1)
+  const { sim, clusters } = await scene(t, 1, 1_024)
   const [cluster] = clusters
   const queue = new TransformStream<() => Promise<void>, () => Promise<void>>()
   const writer = queue.writable.getWriter()

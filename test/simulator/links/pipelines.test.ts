@@ -41,7 +41,6 @@ test('delivers all parts of queued jobs that take 40 s each', async (t) => {
 
 for (const [pauseMs, topic, count] of [
   [3_000, SINK.topic, 850],
-  [20_000, SINK.topic, 200],
   [3_000, MIDDLE.topic, 200],
 ] as const)
   test(`drains the middle stage after the last one has paused for ${pauseMs} ms on "${topic}"`, async (t) => {
@@ -54,22 +53,54 @@ for (const [pauseMs, topic, count] of [
     assertUsualQueue(middle.figures().peakMiB)
   })
 
-test('gets its backpressure back after a pause that has looked like a cycle', async (t) => {
-  const { sim, middle, sink, assertAllArrive } = await scene(t)
-  sink.consume(SINK.topic, { ms: 100, except: { from: 20, to: 21, ms: 3_000 } })
+test('drains the middle stage without a loss after the last one has paused for 20 s', async (t) => {
+  const { sim, source, middle, sink, assertAllArrive } = await scene(t)
+  sink.consume(SINK.topic, { ms: 100, except: { from: 50, to: 51, ms: 20_000 } })
   middle.forward(MIDDLE.topic, SINK)
-  // A publisher that begins to wait during the pause could be the paused handler.
-  await sim.settled(sink.produce(MIDDLE, 21, 0))
-  await sim.until(() => sink.figures().consumed === 20)
-  await sim.settled(sink.produce(MIDDLE, 179, 128 * KiB))
-  assert.ok(sink.figures().peakMiB > 2, 'the pause has not looked like a cycle')
-  assertUsualQueue(middle.figures().queuedMiB)
-  assertUsualQueue(sink.figures().queuedMiB)
+  await sim.settled(source.produce(MIDDLE, 200, 40_000))
+  assert.equal(await sim.settled(middle.stop()), 'done')
   await assertAllArrive(200)
+  assertUsualQueue(source.figures().peakMiB)
+})
+
+test('keeps the limit of a process without handlers through a pause of 20 s', async (t) => {
+  const { source, sink, assertAllArrive } = await scene(t)
+  sink.consume(SINK.topic, { ms: 100, except: { from: 5, to: 6, ms: 20_000 } })
+  void source.produce(SINK, 80, 64 * KiB)
+  await assertAllArrive(80)
+  assertUsualQueue(source.figures().peakMiB)
+})
+
+test('doubles the limit of held-up handlers every 4 s up to 24 MiB, until the subscriber continues', async (t) => {
+  const { sim, source, middle, sink, assertAllArrive } = await scene(t)
+  sink.consume(SINK.topic, { ms: 10, except: { from: 0, to: 1, ms: 27_000 } })
+  middle.forward(MIDDLE.topic, SINK)
+  const produced = source.produce(MIDDLE, 400, 128 * KiB)
+  await sim.advance('3s')
+  const queuedMiB: number[] = []
+  for (let step = 0; step < 6; step++) {
+    queuedMiB.push(Math.floor(middle.figures().queuedMiB))
+    await sim.advance('4s')
+  }
+  // The handlers get a lead of 1 MiB once, in case a loop feeds them.
+  assert.deepEqual(queuedMiB, [1, 3, 6, 12, 24, 24])
+  await sim.settled(produced)
+  assertUsualQueue(middle.figures().queuedMiB)
+  await assertAllArrive(400)
+})
+
+test('gets its backpressure back after a pause of 9 s in a process that sends jobs and collects results', async (t) => {
+  const { sim, middle, sink, assertAllArrive } = await scene(t)
+  sink.consume(SINK.topic, { ms: 100, except: { from: 20, to: 21, ms: 9_000 } })
+  middle.forward(MIDDLE.topic, SINK)
+  await sim.settled(sink.produce(MIDDLE, 300, 128 * KiB))
+  assert.ok(middle.figures().peakMiB > 2, 'the pause has not raised the limit')
+  for (const stage of [middle, sink]) assertUsualQueue(stage.figures().queuedMiB)
+  await assertAllArrive(300)
 })
 
 for (const [what, except] of [
-  ['one pause', { from: 20, to: 21, ms: 5_000 }],
+  ['a pause of 3 s', { from: 20, to: 21, ms: 3_000 }],
   ['many slow calls', { from: 20, to: 40, ms: 2_000 }],
 ] as const)
   test(`keeps the backpressure of a process that sends jobs and collects results, through ${what}`, async (t) => {
@@ -92,9 +123,9 @@ test('keeps the backpressure of two processes that replicate to each other, and 
   for (const stage of [middle, sink]) assertUsualQueue(stage.figures().peakMiB)
 })
 
-test('drains one of two processes that replicate to each other, after both have paused for 8 s', async (t) => {
+test('drains one of two processes that replicate to each other, after both have paused for 3 s', async (t) => {
   const { sim, middle, sink } = await scene(t)
-  const pace = { ms: 450, except: { from: 5, to: 6, ms: 8_000 } }
+  const pace = { ms: 450, except: { from: 5, to: 6, ms: 3_000 } }
   sink.consume(SINK.topic, pace)
   middle.consume(MIDDLE.topic, pace)
   const endsAt = sim.now + 12_000
@@ -153,17 +184,8 @@ test('loses nothing in a middle stage without `concurrency`', async (t) => {
   await assertAllArrive(300)
 })
 
-test('gives jobs only the room of a trial while their subscriber takes 10 s to start', async (t) => {
-  const { source, middle, sink, assertAllArrive } = await scene(t)
-  sink.consume(SINK.topic, { ms: 100, except: { from: 0, to: 1, ms: 10_000 } })
-  middle.runJobs(MIDDLE.topic, SINK, 50, 128 * KiB)
-  void source.produce(MIDDLE, 3, 0)
-  await assertAllArrive(150)
-  assert.ok(middle.figures().peakMiB < 3.2, `${middle.figures().peakMiB} MiB were queued`)
-})
-
 for (const ending of ['drain', 'leave'] as const)
-  test(`delivers what trials have added for a slow subscriber, in a ${ending}`, async (t) => {
+  test(`delivers what a raised limit has added for a slow subscriber, in a ${ending}`, async (t) => {
     const { sim, source, sink, assertAllArrive } = await scene(t)
     const { cluster } = sim.nodes[1]
     let published = 0
@@ -212,25 +234,27 @@ test('leaves its subscriber only the usual backlog after a drain that has had en
   assert.ok(sink.figures().consumed >= 60, `${sink.figures().consumed} were consumed`)
 })
 
-test('keeps the backpressure of a loop during a drain, long after a trial', async (t) => {
-  const { sim, source, middle, sink } = await scene(t)
-  const { cluster } = sim.nodes[1]
+test('keeps the backpressure of a loop until shortly before the deadline of a drain, and afterwards', async (t) => {
+  const { sim, middle, sink } = await scene(t)
+  const unhandled = () => published - sink.figures().consumed
   let published = 0
   const loop = async () => {
-    for (; ; published++) await cluster.publish(SINK.topic, new Uint8Array(64 * KiB), { name: SINK.name })
+    for (; ; published++) await middle.produce(SINK, 1, 64 * KiB)
   }
-  sink.consume(SINK.topic, { ms: 200, except: { from: 0, to: 1, ms: 7_000 } })
-  middle.runJobs(MIDDLE.topic, SINK, 40, 64 * KiB)
-  void source.produce(MIDDLE, 2, 0)
-  await sim.advance('8s')
+  sink.consume(SINK.topic, { ms: 200 })
   loop().catch(() => undefined)
-  await sim.advance('30s')
-  await sim.settled(cluster.drain())
-  const unhandled = 80 + published - sink.figures().consumed
-  assert.ok(unhandled < 40, `${unhandled} messages are unhandled`)
+  await sim.advance('10s')
+  const drained = sim.nodes[1].cluster.drain()
+  await sim.advance('15s')
+  assert.ok(unhandled() < 40, `${unhandled()} messages are unhandled`)
+  await sim.settled(drained)
+  await sim.advance('1s')
+  const afterDrain = unhandled()
+  await sim.advance('10s')
+  assert.ok(unhandled() <= afterDrain, `${unhandled()} messages are unhandled, after ${afterDrain}`)
 })
 
-test('drains a worker without a loss, long after its dispatcher has looked like a cycle', async (t) => {
+test('drains a worker without a loss, whose dispatcher pauses for 4 s', async (t) => {
   const { sim, middle, sink } = await scene(t)
   let [jobs, results] = [0, 0]
   const collect = () => sleep(results++ % 20 === 5 ? 4_000 : 60)
@@ -270,28 +294,6 @@ test('loses nothing if the middle stage has more to forward than the last one ha
   await sim.settled(source.produce(MIDDLE, 300, 18_500))
   assert.equal(await sim.settled(middle.stop()), 'done')
   await assertAllArrive(300)
-})
-
-test('keeps the backpressure of a dispatcher whose result handler pauses for a whole drain', async (t) => {
-  const { sim, middle, sink } = await scene(t)
-  sink.consume(SINK.topic, { ms: 100, except: { from: 20, to: 21, ms: 27_000 } })
-  middle.forward(MIDDLE.topic, SINK)
-  sink.produce(MIDDLE, 400, 64 * KiB).catch(() => undefined)
-  await sim.until(() => sink.figures().consumed === 20)
-  assert.equal(await sim.settled(sink.stop()), 'deadline')
-  assert.ok(sink.figures().peakMiB < 1.5, `${sink.figures().peakMiB} MiB were queued`)
-})
-
-test('lets a subscriber drain after its pause has outlasted the drain of a long job', async (t) => {
-  const { sim, source, middle, sink } = await scene(t)
-  sink.consume(SINK.topic, { ms: 50, except: { from: 2, to: 3, ms: 8_000 } })
-  // The shutdown rejects the next part of the job.
-  const runJob = () => middle.produce(SINK, 300, 64 * KiB).catch(() => undefined)
-  sim.nodes[1].cluster.subscribe(MIDDLE.topic, runJob, { concurrency: 1 })
-  void source.produce(MIDDLE, 2, 0)
-  await sim.advance('1s')
-  await sim.settled(middle.stop(5_000))
-  assert.equal(await sim.settled(sink.stop(5_000)), 'done')
 })
 
 test('paces and finishes the publishers of 6,000 topics', async (t) => {

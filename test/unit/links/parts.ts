@@ -35,6 +35,7 @@ export function surroundings(changes: Partial<LinkEnvironment> = {}) {
       return () => timers.delete(task)
     },
     callHandler: (handler, message) => handler(message),
+    messageDropped: () => undefined,
     ...changes,
   })
   const context = fake<LinkContext>({
@@ -47,7 +48,7 @@ export function surroundings(changes: Partial<LinkEnvironment> = {}) {
     keepTicking: () => undefined,
     topicsChanged: () => undefined,
     beforeResponse: () => undefined,
-    breakCycles: () => undefined,
+    onBacklogs: () => undefined,
   })
   const turn = (ms = 0): void => {
     clock.now += ms

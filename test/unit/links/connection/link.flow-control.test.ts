@@ -1,6 +1,7 @@
 /** The window of a link, the grants of a throttled topic, and the deadlines of requests. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { encodeFrame } from '../../../../src/links/frames/protocol.ts'
 import { MiB, numbers } from '../scene.ts'
 import { hello, inParts, linked, Script, watch } from '../scripted.ts'
 
@@ -398,7 +399,7 @@ test('queues 2 MiB for a peer that keeps up while others fill the queues, and on
   assert.deepEqual(dropped, [1, 1, 1, 2])
 })
 
-test('releases a handler that waits to publish on its own stalled topic, and lets later ones pass', async () => {
+test('releases a handler that waits to publish on its own stalled topic after 4 s, and lets later ones pass', async () => {
   let current: string | undefined
   const handlerScope = {
     getStore: () => current,
@@ -419,14 +420,15 @@ test('releases a handler that waits to publish on its own stalled topic, and let
       concurrency: 1,
     })
   hold('v', { concurrency: 1 })
-  await link.send('throttle t', 'throttle v', 'waiting t #16')
+  // Folkmoot 0.8 reports a certain cycle with this frame, which changes nothing.
+  await link.send('throttle t', 'throttle v', encodeFrame(33, 16 * 257, 't'))
   await inbound.send('message t', 'message t', 'message v', 'message v')
-  for (let i = 0; i < 4; i++) {
+  for (let i = 0; i < 8; i++) {
     await run(500)
     await link.send('throttle t', 'throttle u')
   }
   await inbound.send('message u')
-  assert.deepEqual(endedAt, [1_500, 1_500])
+  assert.deepEqual(endedAt, [4_000, 4_000])
   a.links.receiver.inbox.cut()
   assert.deepEqual(a.failures.map(([topic]) => topic).sort(), ['u', 'v', 'v'])
 })

@@ -48,9 +48,9 @@ test('makes a publisher wait from the first byte above its share', () => {
     outbox.throttle('v', 0)
     for (const topic of 'tu') assert.deepEqual(outbox.pacePublisher(topic) !== undefined, excess === 1)
     assert.equal(outbox.pacePublisher('unused'), undefined)
-    assert.equal(outbox.waits.size, 2 * excess)
-    for (const wait of outbox.waits) outbox.release(wait, 0)
-    assert.equal(outbox.waits.size, 0)
+    assert.equal([...outbox.waits].length, 2 * excess)
+    for (const { lane, handlerTopic } of outbox.waits) outbox.waits.raiseLimit(lane, handlerTopic, 2 * MiB)
+    assert.deepEqual([...outbox.waits], [])
   }
 })
 
