@@ -41,6 +41,7 @@ To find the size that this machine carries: npm run bench -- --only sweep
   --systems SYSTEM,...  measures only these systems. bench/README.md lists rows and systems
   --tries N             the number of runs, rounds, crashes or seeds
   --release             measures the previous release too
+  --twice               enters the first system again as the last, to check that position does not matter
   --members N,...       large, sweep: the sizes of the clusters
   --rate N              large, sweep: joins a second (default 15, falling to 8 for 1,000 members)
   --limit SECONDS       large, sweep: the longest wait for a result
@@ -60,6 +61,7 @@ export function readPlan(): Plan {
     systems: { type: 'string' },
     tries: { type: 'string' },
     release: { type: 'boolean', default: false },
+    twice: { type: 'boolean', default: false },
     members: { type: 'string' },
     rate: { type: 'string' },
     limit: { type: 'string' },
@@ -74,6 +76,7 @@ export function readPlan(): Plan {
     const given: Settings = {
       size: flags.quick ? 'quick' : 'full',
       withRelease: flags.release,
+      twice: flags.twice,
       rows: flags.rows?.split(','),
       systems: flags.systems?.split(',').map(currentSystemName),
       tries: numberOf('tries'),

@@ -1,5 +1,6 @@
 /** Measures a workload. The systems take turns, so that other work on the machine affects all. */
 import { quantile } from '../../test/support/report/statistics.ts'
+import { type Entrant, Schedule } from '../schedule.ts'
 import type { SystemName } from './clients/all.ts'
 import { longPath } from './long-path.ts'
 import { LOOPBACK, System } from './system.ts'
@@ -21,7 +22,8 @@ export interface Sample {
   p99Microseconds: number
 }
 
-export type Samples = Map<SystemName, Sample[]>
+/** By the label of the entrant. */
+export type Samples = Map<string, Sample[]>
 
 /** Runs the workload a number of times without a pause. */
 export async function sample(workload: Workload, system: System, times = 1): Promise<Sample> {
@@ -45,7 +47,7 @@ export async function sample(workload: Workload, system: System, times = 1): Pro
 /** Each workload has its own processes, so that it measures the same alone as in a full run. */
 export async function measure(
   workload: Workload,
-  names: readonly SystemName[],
+  entrants: readonly Entrant<SystemName>[],
   rounds: number,
   start: 'warm' | 'cold',
 ): Promise<{ first: Samples; samples: Samples }> {
@@ -59,19 +61,17 @@ export async function measure(
     const machines = workload.path
       ? await longPath({ after: (end) => ends.push(end) }, workload.path)
       : Array.from({ length: workload.processes }, () => LOOPBACK)
-    const systems = names.map((name) => new System(name, machines))
-    ends.push(...systems.map((system) => () => system.stop()))
-    await Promise.all(systems.map((system) => system.connect(workload.content)))
+    const systems = entrants.map(({ system, label }) => ({ label, system: new System(system, machines) }))
+    for (const { system } of systems) ends.push(() => system.stop())
+    await Promise.all(systems.map(({ system }) => system.connect(workload.content)))
     const { isPaced, path, sampleMs } = workload
     const first: Samples = new Map()
-    for (const system of start === 'warm' ? systems : []) {
-      if (isPaced) first.set(system.name, [await sample(workload, system, START_MS / sampleMs)])
+    for (const { system, label } of start === 'warm' ? systems : []) {
+      if (isPaced) first.set(label, [await sample(workload, system, START_MS / sampleMs)])
       await sample(workload, system, WARM_UP_SAMPLES[isPaced ? 'paced' : path ? 'longPath' : 'saturated'])
     }
-    const samples: Samples = new Map(names.map((name) => [name, []]))
-    for (let round = 0; round < rounds; round++)
-      for (const system of systems) samples.get(system.name)?.push(await sample(workload, system))
-    return { first, samples }
+    const measured = await new Schedule(systems).run(rounds, ({ system }) => sample(workload, system))
+    return { first, samples: new Map(measured.map(({ label, samples }) => [label, samples])) }
   } finally {
     process.off('exit', endAtExit)
     for (const end of ends.reverse()) await end()

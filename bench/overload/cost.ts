@@ -1,5 +1,6 @@
 /** What the protection against overload costs while there is none: CPU time beside 0.5.0. */
-import type { Size } from '../../test/support/report/report.ts'
+import type { Context, Size } from '../../test/support/report/report.ts'
+import { entrantsOf, Schedule } from '../schedule.ts'
 import type { HandlerName } from './handlers.ts'
 import { type Pair, withPair } from './pair.ts'
 
@@ -35,6 +36,8 @@ export interface Cost {
   /** Microseconds of both processes for a request, in rounds that were measured in turn. */
   ours: number[]
   theirs: number[]
+  /** Of Folkmoot's second entry, if it has one. */
+  again: number[]
   refusals: number
 }
 
@@ -46,19 +49,24 @@ async function sample(pair: Pair, cost: Cost): Promise<number> {
   return (pair.cpuMicroseconds() - cpuBefore) / requests
 }
 
-export async function measureCost(handler: HandlerName, size: Size): Promise<Cost[]> {
+export async function measureCost(handler: HandlerName, { size, twice }: Context): Promise<Cost[]> {
   const { starts, warmUpRounds, rounds } = PLANS[size]
-  const costs = Object.keys(LOADS).map((load): Cost => ({ handler, load, ours: [], theirs: [], refusals: 0 }))
-  const play = async (ours: Pair, theirs: Pair) => {
+  const entrants = entrantsOf(['Folkmoot', '0.5.0'] as const, twice)
+  const costs = Object.keys(LOADS).map(
+    (load): Cost => ({ handler, load, ours: [], theirs: [], again: [], refusals: 0 }),
+  )
+  const schedules = costs.map(() => new Schedule(entrants.map((_, index) => ({ index }))))
+  const play = async (pairs: readonly Pair[]): Promise<void> => {
+    if (pairs.length < entrants.length)
+      return withPair(entrants[pairs.length].system, handler, (pair) => play([...pairs, pair]))
     for (let round = -warmUpRounds; round < rounds; round++)
-      for (const cost of costs) {
-        const [our, their] = [await sample(ours, cost), await sample(theirs, cost)]
+      for (const [i, cost] of costs.entries()) {
+        const measured = await schedules[i].run(1, ({ index }) => sample(pairs[index], cost))
         if (round < 0) continue
-        cost.ours.push(our)
-        cost.theirs.push(their)
+        for (const { index, samples } of measured)
+          [cost.ours, cost.theirs, cost.again][index].push(...samples)
       }
   }
-  for (let start = 0; start < starts; start++)
-    await withPair('Folkmoot', handler, (ours) => withPair('0.5.0', handler, (theirs) => play(ours, theirs)))
+  for (let start = 0; start < starts; start++) await play([])
   return costs
 }

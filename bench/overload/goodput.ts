@@ -2,6 +2,7 @@
 import { slowestCheck } from '../../test/support/overload/health-check.ts'
 import type { Size } from '../../test/support/report/report.ts'
 import { median, quantile } from '../../test/support/report/statistics.ts'
+import { type Entrant, Schedule } from '../schedule.ts'
 import { type SystemName, TIMEOUT_MS } from './clients.ts'
 import type { HandlerName } from './handlers.ts'
 import { requestPages } from './pages.ts'
@@ -28,7 +29,8 @@ export const PLANS: Readonly<Record<Size, Plan>> = {
 
 /** Rates are percentages of the capacity. */
 export interface Trial {
-  system: SystemName
+  /** The label of the entrant. */
+  system: string
   load: number
   /** Less than the load if the caller could not keep up. */
   sent: number
@@ -52,7 +54,7 @@ async function capacityOf({ caller }: Pair, { windowMs }: Plan): Promise<number>
   return (1_000 * answered) / (performance.now() - startedAt)
 }
 
-async function trial(pair: Pair, capacity: number, load: number, plan: Plan): Promise<Trial> {
+async function trial(pair: Pair, capacity: number, load: number, plan: Plan): Promise<Omit<Trial, 'system'>> {
   await pair.caller.call('saturate', IN_FLIGHT, WARM_UP_MS)
   const offer = pair.caller.call(
     'offer',
@@ -67,7 +69,6 @@ async function trial(pair: Pair, capacity: number, load: number, plan: Plan): Pr
   ])
   const percent = (count: number) => (100 * count) / ((capacity * plan.windowMs) / 1_000)
   return {
-    system: pair.system,
     load,
     sent: percent(sent),
     goodput: percent(latencies.answered.length),
@@ -85,15 +86,19 @@ async function trial(pair: Pair, capacity: number, load: number, plan: Plan): Pr
 /** The capacity is that of the fastest system. Each trial has new processes, since a backlog can last for minutes. */
 export async function measureGoodput(
   handler: HandlerName,
-  systems: readonly SystemName[],
+  entrants: readonly Entrant<SystemName>[],
   plan: Plan,
 ): Promise<{ capacity: number; trials: Trial[] }> {
-  let capacity = 0
-  for (const system of systems)
-    capacity = Math.max(capacity, await withPair(system, handler, (pair) => capacityOf(pair, plan)))
-  const trials: Trial[] = []
-  for (const load of plan.loads)
-    for (const system of systems)
-      trials.push(await withPair(system, handler, (pair) => trial(pair, capacity, load, plan)))
+  const schedule = new Schedule(entrants)
+  const capacities = await schedule.run(1, ({ system }) =>
+    withPair(system, handler, (pair) => capacityOf(pair, plan)),
+  )
+  const capacity = Math.max(0, ...capacities.flatMap(({ samples }) => samples))
+  const measured = await schedule.run(plan.loads.length, ({ system }, round) =>
+    withPair(system, handler, (pair) => trial(pair, capacity, plan.loads[round], plan)),
+  )
+  const trials = plan.loads.flatMap((_, round) =>
+    measured.map(({ label, samples }) => ({ system: label, ...samples[round] })),
+  )
   return { capacity, trials }
 }

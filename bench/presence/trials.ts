@@ -7,6 +7,7 @@ import { Calls, kill, killAtExit } from '../../test/support/processes/child-proc
 import { runInOwnNetwork, trafficSoFar } from '../../test/support/processes/own-network.ts'
 import { cpuOf } from '../../test/support/processes/process-cost.ts'
 import { median, quantile } from '../../test/support/report/statistics.ts'
+import { type Entrant, entrantsOf, Schedule } from '../schedule.ts'
 import type { PresenceBenchFunctions, SystemName } from './program.ts'
 
 export const PROCESSES = 5
@@ -95,26 +96,28 @@ class Deployment {
 }
 
 const TRIALS = {
-  /** The systems take turns, so that other work on the machine affects both. */
-  async churn(entries: number, rounds: number, seconds: number) {
-    const start = async (system: SystemName) => {
+  async churn(entries: number, rounds: number, seconds: number, twice: boolean) {
+    const start = async ({ system, label }: Entrant<SystemName>) => {
       const deployment = new Deployment(system)
       const memory = await deployment.fill(entries)
       // The compiler needs this long for code that runs only once per batch.
       await deployment.churn(RATES[1], 3 * seconds)
       await deployment.churn(RATES[0], seconds)
-      const samples: Awaited<ReturnType<Deployment['churn']>>[][] = RATES.map(() => [])
-      return { system, deployment, memory, samples }
+      return { system: label, deployment, memory }
     }
-    const systems = [await start('Folkmoot'), await start('Redis')]
-    for (const [i, rate] of RATES.entries())
-      for (let round = 0; round < rounds; round++)
-        for (const { deployment, samples } of systems) samples[i].push(await deployment.churn(rate, seconds))
+    const systems = []
+    for (const entrant of entrantsOf<SystemName>(['Folkmoot', 'Redis'], twice))
+      systems.push(await start(entrant))
+    const schedule = new Schedule(systems)
+    const byRate = []
+    for (const rate of RATES)
+      byRate.push(await schedule.run(rounds, ({ deployment }) => deployment.churn(rate, seconds)))
     const results = []
-    for (const { deployment, ...rest } of systems) {
+    for (const [i, { deployment, ...rest }] of systems.entries()) {
+      const samples = byRate.map((measured) => measured[i].samples)
       const idle = await deployment.cost(() => sleep(1_000 * seconds))
       const read = await deployment.cost(() => deployment.members[0].call('read', READS))
-      results.push({ ...rest, idleCpu: idle.cpu / idle.seconds, readCpu: read.cpu / READS })
+      results.push({ ...rest, samples, idleCpu: idle.cpu / idle.seconds, readCpu: read.cpu / READS })
       await deployment.stop()
     }
     return results
@@ -152,6 +155,6 @@ if (process.argv[1] === SELF) {
   const [entries, rounds, seconds] = process.argv.slice(4).map(Number)
   const result = await (process.argv[3] === 'load'
     ? TRIALS.load(entries)
-    : TRIALS.churn(entries, rounds, seconds))
+    : TRIALS.churn(entries, rounds, seconds, process.argv[7] === 'true'))
   console.log(JSON.stringify(result))
 }

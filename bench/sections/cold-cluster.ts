@@ -7,15 +7,16 @@ import { serfVersion } from '../../test/support/report/machine.ts'
 import type { Context, SectionResult, Table } from '../../test/support/report/report.ts'
 import { type Trial, trial } from '../members/cold-cluster.ts'
 import type { MemberKind } from '../members/process-cluster.ts'
+import { entrantsOf, Schedule } from '../schedule.ts'
 
 const FULL = { count: 30, settleMs: 10_000, restMs: 30_000 }
 const QUICK = { count: 5, settleMs: 1_000, restMs: 2_000 }
 
-function table(trials: readonly Trial[]): Table {
+function table(trials: readonly (Trial & { label: string })[]): Table {
   return {
     title: 'Forming a cluster, and at rest',
-    rows: trials.map(({ count, kind, formed, cpu, datagrams, bytes, memory }) => ({
-      members: `${count}, ${kind}`,
+    rows: trials.map(({ count, label, formed, cpu, datagrams, bytes, memory }) => ({
+      members: `${count}, ${label}`,
       'formed after, ms': formed[count - 1] ?? Number.POSITIVE_INFINITY,
       'CPU s a minute': cpu,
       'datagrams sent a second': datagrams / 60,
@@ -26,14 +27,14 @@ function table(trials: readonly Trial[]): Table {
   }
 }
 
-export async function run({ size, log }: Context): Promise<SectionResult> {
+export async function run({ size, twice, log }: Context): Promise<SectionResult> {
   const scope = size === 'quick' ? QUICK : FULL
   const kinds: MemberKind[] = serfVersion() === undefined ? ['Folkmoot'] : ['Folkmoot', 'serf agent']
-  const trials: Trial[] = []
-  for (const kind of kinds) {
-    log(`${scope.count} of ${kind}`)
-    trials.push(await trial({ kind, ...scope }))
-  }
+  const measured = await new Schedule(entrantsOf(kinds, twice)).run(1, ({ system, label }) => {
+    log(`${scope.count} of ${label}`)
+    return trial({ kind: system, ...scope })
+  })
+  const trials = measured.map(({ label, samples: [one] }) => ({ ...one, label }))
   const limit = hasOwnNetwork() ? '' : ' Traffic was not counted, because namespaces are not available.'
   return {
     title: 'A cluster of cold processes',

@@ -8,6 +8,7 @@ import { promisify } from 'node:util'
 import type { Context, SectionResult } from '../../test/support/report/report.ts'
 import { median, spreadOf, valuesOf } from '../../test/support/report/statistics.ts'
 import type { Held, ProcessCost } from '../members/cost-program.ts'
+import { entrantsOf, Schedule, samplesOf } from '../schedule.ts'
 
 const PROGRAM = fileURLToPath(new URL('../members/cost-program.js', import.meta.url))
 const HELD: readonly Held[] = ['nothing', 'workers', 'per-actor', 'one', 'none']
@@ -20,26 +21,29 @@ const TITLES: Record<Held, string> = {
 }
 const MIB = 2 ** 20
 
+async function costOf(held: Held): Promise<ProcessCost> {
+  const { stdout } = await promisify(execFile)(process.execPath, [PROGRAM, held])
+  return JSON.parse(stdout)
+}
+
 /** The costs of each round, less those of a process without a member in the same round. */
-async function measured(context: Context): Promise<Map<Held, ProcessCost[]>> {
+async function measured(context: Context): Promise<{ label: string; samples: ProcessCost[] }[]> {
   const rounds = context.tries ?? (context.size === 'quick' ? 1 : 9)
-  const all = new Map<Held, ProcessCost[]>(HELD.map((held) => [held, []]))
-  for (let round = 0; round < rounds; round++) {
-    context.log(`round ${round + 1} of ${rounds}`)
-    let base: ProcessCost | undefined
-    for (const held of HELD) {
-      const { stdout } = await promisify(execFile)(process.execPath, [PROGRAM, held])
-      const cost: ProcessCost = JSON.parse(stdout)
-      base ??= cost
-      all.get(held)?.push({ ...cost, cpu: cost.cpu - base.cpu, memory: (cost.memory - base.memory) / MIB })
-    }
-  }
-  return all
+  const schedule = new Schedule(entrantsOf(HELD, context.twice, (held) => TITLES[held]))
+  const [base, ...others] = await schedule.run(rounds, ({ system }) => costOf(system), context.log)
+  return others.map(({ label, samples }) => ({
+    label,
+    samples: samples.map((cost, round) => ({
+      ...cost,
+      cpu: cost.cpu - base.samples[round].cpu,
+      memory: (cost.memory - base.samples[round].memory) / MIB,
+    })),
+  }))
 }
 
 export async function run(context: Context): Promise<SectionResult> {
   const all = await measured(context)
-  const middle = (held: Held, what: keyof ProcessCost) => median(valuesOf(all.get(held) ?? [], what))
+  const middle = (held: Held, what: keyof ProcessCost) => median(valuesOf(samplesOf(all, TITLES[held]), what))
   return {
     title: 'What a member costs its process',
     method:
@@ -47,11 +51,11 @@ export async function run(context: Context): Promise<SectionResult> {
     tables: [
       {
         title: 'Cost of a member',
-        rows: HELD.slice(1).map((held) => ({
-          process: TITLES[held],
-          MiB: spreadOf(valuesOf(all.get(held) ?? [], 'memory')),
-          'CPU ms to start': spreadOf(valuesOf(all.get(held) ?? [], 'cpu')),
-          'ready after, ms': spreadOf(valuesOf(all.get(held) ?? [], 'ready')),
+        rows: all.map(({ label, samples }) => ({
+          process: label,
+          MiB: spreadOf(valuesOf(samples, 'memory')),
+          'CPU ms to start': spreadOf(valuesOf(samples, 'cpu')),
+          'ready after, ms': spreadOf(valuesOf(samples, 'ready')),
         })),
         note: 'Resident memory three seconds after the start. CPU of all threads until a second after `create()` has resolved, with the import of the library.',
       },

@@ -16,6 +16,7 @@ import { Peer } from '../load/process.ts'
 import { FolkmootProcess } from '../members/folkmoot-process.ts'
 import { type EmbeddedMember, type MeasuredMember, waitUntilSteady } from '../members/measured-member.ts'
 import { hasSerfLibrary, SerfLibraryProcess, startSerf } from '../members/serf-library-process.ts'
+import { againLabel, entrantsOf, runsOf, Schedule } from '../schedule.ts'
 
 /** Events per second. */
 const RATES = [1_000, 10_000, 50_000, 200_000]
@@ -62,26 +63,23 @@ class Receiver {
 
 async function received(context: Context): Promise<Map<number, Runs<Measured>>> {
   const isQuick = context.size === 'quick'
-  const times = isQuick ? 1 : 3
-  const ours = new Receiver(await FolkmootProcess.start('intake'))
-  const serf = await startSerf('intake-serf')
-  const theirs = serf && new Receiver(serf)
-  for (const one of [ours, theirs]) await one?.receive(WARM_UP.messagesPerSecond, WARM_UP.seconds)
+  const times = context.tries ?? (isQuick ? 1 : 3)
+  const receivers = []
+  for (const { system, label } of entrantsOf(['Folkmoot', 'Serf'], context.twice)) {
+    const member = await (system === 'Serf' ? startSerf('intake-serf') : FolkmootProcess.start('intake'))
+    if (member !== undefined) receivers.push({ label, receiver: new Receiver(member) })
+  }
+  const schedule = new Schedule(receivers)
+  await schedule.run(1, ({ receiver }) => receiver.receive(WARM_UP.messagesPerSecond, WARM_UP.seconds))
   const all = new Map<number, Runs<Measured>>()
   // The highest rate comes first. After it V8 has compiled all code, which takes much of
   // the time at the lowest.
   for (const rate of RATES.toReversed()) {
     context.log(`${formatNumber(rate)} a second`)
     const seconds = isQuick ? 1 : rate < FEW ? 6 : 2
-    const runs: Runs<Measured> = { ours: [], theirs: [] }
-    for (let i = 0; i < times; i++) {
-      runs.ours.push(await ours.receive(rate, seconds))
-      if (theirs !== undefined) runs.theirs.push(await theirs.receive(rate, seconds))
-    }
-    all.set(rate, runs)
+    all.set(rate, runsOf(await schedule.run(times, ({ receiver }) => receiver.receive(rate, seconds))))
   }
-  await ours.stop()
-  await theirs?.stop()
+  for (const { receiver } of receivers) await receiver.stop()
   return new Map([...all].reverse())
 }
 
@@ -92,28 +90,34 @@ async function sendingCost(member: EmbeddedMember): Promise<number> {
   return (cpuOf(member.pid) - before) / SENT
 }
 
-async function sent(context: Context): Promise<Runs<{ cpu: number }>> {
-  const runs: Runs<{ cpu: number }> = { ours: [], theirs: [] }
-  const ours = await FolkmootProcess.start('sender')
-  const theirs = hasSerfLibrary ? await SerfLibraryProcess.start('sender-serf') : undefined
-  for (const member of [ours, theirs]) await member?.send(SENT)
-  for (let i = 0; i < (context.size === 'quick' ? 1 : 7); i++) {
-    runs.ours.push({ cpu: await sendingCost(ours) })
-    if (theirs !== undefined) runs.theirs.push({ cpu: await sendingCost(theirs) })
+async function sent({ size, tries, twice }: Context): Promise<{ label: string; samples: number[] }[]> {
+  const senders = []
+  for (const { system, label } of entrantsOf(hasSerfLibrary ? ['Folkmoot', 'Serf'] : ['Folkmoot'], twice)) {
+    const member = await (system === 'Serf'
+      ? SerfLibraryProcess.start('sender-serf')
+      : FolkmootProcess.start('sender'))
+    senders.push({ label, member })
   }
-  await ours.stop()
-  await theirs?.stop()
-  return runs
+  const schedule = new Schedule(senders)
+  await schedule.run(1, ({ member }) => member.send(SENT))
+  const measured = await schedule.run(tries ?? (size === 'quick' ? 1 : 7), ({ member }) =>
+    sendingCost(member),
+  )
+  for (const { member } of senders) await member.stop()
+  return measured
 }
 
 function tableOf(all: ReadonlyMap<number, Runs<Measured>>): Table {
   const percent = (runs: readonly Measured[]) => spreadOf(valuesOf(runs, 'share').map((share) => 100 * share))
   return {
     title: 'Events received',
-    rows: [...all].map(([rate, { ours, theirs }]) => ({
+    rows: [...all].map(([rate, { ours, theirs, again = [] }]) => ({
       'events a second': rate,
       'delivered %': percent(ours),
       'CPU per event, µs': spreadOf(valuesOf(ours, 'cpu')),
+      ...(again.length > 0 && {
+        [`CPU per event, µs, ${againLabel('Folkmoot')}`]: spreadOf(valuesOf(again, 'cpu')),
+      }),
       ...(theirs.length > 0 && {
         'delivered %, Serf': percent(theirs),
         'CPU per event, µs, Serf': spreadOf(valuesOf(theirs, 'cpu')),
@@ -141,8 +145,7 @@ function plots(all: ReadonlyMap<number, Runs<Measured>>): Plot[] {
 
 export async function run(context: Context): Promise<SectionResult> {
   const all = await received(context)
-  const sending = await sent(context)
-  const senders = [['Folkmoot', sending.ours] as const, ['Serf', sending.theirs] as const]
+  const senders = await sent(context)
   return {
     title: 'One member that receives user events',
     method: `Another process sends user events over UDP on loopback, 10 in a packet, with 32 bytes of payload each. The member has one listener. It is compared with ${hasSerfLibrary ? 'Serf’s Go library' : 'a `serf agent`'}.`,
@@ -150,9 +153,10 @@ export async function run(context: Context): Promise<SectionResult> {
       tableOf(all),
       {
         title: 'Events sent',
-        rows: senders
-          .filter(([, runs]) => runs.length > 0)
-          .map(([who, runs]) => ({ system: who, 'CPU per event, µs': spreadOf(valuesOf(runs, 'cpu')) })),
+        rows: senders.map(({ label, samples }) => ({
+          system: label,
+          'CPU per event, µs': spreadOf(samples),
+        })),
         note: `${formatNumber(SENT)} events one after the other, by a member that is alone.`,
       },
     ],

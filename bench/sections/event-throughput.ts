@@ -2,21 +2,22 @@
 import { BUNDLE } from '../../test/support/processes/member-host.ts'
 import { PREVIOUS_RELEASE, releasedLibrary } from '../../test/support/released.ts'
 import type { Context, SectionResult } from '../../test/support/report/report.ts'
-import { eventStreams, type Stream } from '../members/event-throughput.ts'
+import { eventStreams } from '../members/event-throughput.ts'
+import { entrantsOf, Schedule } from '../schedule.ts'
 
 const FULL = { processes: 8, rates: [1_000, 'loop'], durationMs: 5_000 } as const
 const QUICK = { ...FULL, processes: 3, durationMs: 1_000 }
 
-export async function run({ size, log, withRelease }: Context): Promise<SectionResult> {
+export async function run({ size, log, withRelease, twice }: Context): Promise<SectionResult> {
   const scope = size === 'quick' ? QUICK : FULL
-  const builds = new Map([['Folkmoot', BUNDLE]])
-  if (withRelease) builds.set('previous', releasedLibrary(PREVIOUS_RELEASE))
-  const found: [string, Stream[]][] = []
-  for (const [build, library] of builds) {
-    log(`${scope.processes} processes of ${build}`)
-    found.push([build, await eventStreams({ ...scope, library })])
-  }
-  const rows = found.flatMap(([build, streams]) =>
+  const builds = [{ name: 'Folkmoot', library: BUNDLE }]
+  if (withRelease) builds.push({ name: 'previous', library: releasedLibrary(PREVIOUS_RELEASE) })
+  const schedule = new Schedule(entrantsOf(builds, twice, ({ name }) => name))
+  const measured = await schedule.run(1, ({ system: { library }, label }) => {
+    log(`${scope.processes} processes of ${label}`)
+    return eventStreams({ ...scope, library })
+  })
+  const rows = measured.flatMap(({ label: build, samples: [streams] }) =>
     streams.map((stream) => ({
       build,
       sender: stream.rate === 'loop' ? 'awaiting loop' : 'fixed rate',

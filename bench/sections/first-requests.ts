@@ -9,6 +9,7 @@ import { type Sample, START_MS, sample } from '../messaging/samples.ts'
 import { LOOPBACK, System } from '../messaging/system.ts'
 import type { TimedRequest } from '../messaging/traffic.ts'
 import { SERVICE_REQUESTS_PER_SECOND, WORKLOADS } from '../messaging/workloads.ts'
+import { type Entrant, entrantsOf, Schedule } from '../schedule.ts'
 
 const WORKLOAD = WORKLOADS.service
 /** The requests from a new process to each other one before it takes work. */
@@ -27,18 +28,18 @@ const NEWCOMER_PLANS = {
 /** The traffic outlasts the longest window, so that collecting the results delays no measured request. */
 const OVERRUN_MS = 200
 
-interface Row<Measured> {
+interface Row extends Entrant<SystemName> {
   readonly title: string
-  readonly system: SystemName
   readonly requests: number
-  readonly samples: Measured[]
 }
 
-function rowsOf<Measured>(
+type Measured<Sample> = Row & { readonly samples: Sample[] }
+
+function rowsOf(
   starts: Record<string, number>,
   supported: readonly SystemName[],
-  { rows, systems, withRelease }: Context,
-): Row<Measured>[] {
+  { rows, systems, withRelease, twice }: Context,
+): Row[] {
   const chosen = systems ?? ['Folkmoot+keys', 'Redis+TLS', ...(withRelease ? ['previous+keys'] : [])]
   const names = supported.filter(
     (name) => chosen.includes(name) && (!isBroker(name) || brokerVersion(name) !== undefined),
@@ -46,7 +47,7 @@ function rowsOf<Measured>(
   return Object.entries(starts)
     .filter(([start]) => rows?.includes(start) ?? true)
     .flatMap(([start, requests]) =>
-      names.map((system) => ({ title: `${system}, ${start}`, system, requests, samples: [] })),
+      entrantsOf(names, twice).map((one) => ({ ...one, title: `${one.label}, ${start}`, requests })),
     )
 }
 
@@ -54,7 +55,7 @@ function latenciesBetween(requests: readonly TimedRequest[], fromMs: number, toM
   return requests.filter(({ dueAt }) => dueAt >= fromMs && dueAt < toMs).map(({ latencyMs }) => latencyMs)
 }
 
-function windowTable(rows: readonly Row<Arrival>[], windowMs: number, perSecond: number): Table {
+function windowTable(rows: readonly Measured<Arrival>[], windowMs: number, perSecond: number): Table {
   const cells = rows.map(({ title, samples }) => {
     const latenciesOf = (...kinds: (keyof Arrival['requests'])[]) =>
       samples.map(({ requests }) => kinds.flatMap((kind) => latenciesBetween(requests[kind], 0, windowMs)))
@@ -77,7 +78,7 @@ function windowTable(rows: readonly Row<Arrival>[], windowMs: number, perSecond:
   }
 }
 
-function startTable(rows: readonly Row<Arrival>[]): Table {
+function startTable(rows: readonly Measured<Arrival>[]): Table {
   const p99Of = ({ requests, startMs }: Arrival) =>
     quantile(latenciesBetween(requests.amongWarm, -startMs, 0), 0.99)
   return {
@@ -92,32 +93,35 @@ function startTable(rows: readonly Row<Arrival>[]): Table {
 }
 
 async function measureNewcomers(context: Context): Promise<Table[]> {
-  const rows = rowsOf<Arrival>(NEWCOMER_STARTS, DEPLOYED_SYSTEMS, context)
+  const rows = rowsOf(NEWCOMER_STARTS, DEPLOYED_SYSTEMS, context)
   if (rows.length === 0) return []
   const plan = NEWCOMER_PLANS[context.size]
   const rounds = context.tries ?? plan.rounds
   const durationMs = Math.max(...plan.windowsMs) + OVERRUN_MS
-  const deployments = new Map<SystemName, Deployment>()
+  const deployments = new Map<string, Deployment>()
   try {
-    for (let round = 1; round <= rounds; round++) {
-      context.log(`one new process, round ${round} of ${rounds}`)
-      for (const { system, requests, samples } of rows) {
-        let deployment = deployments.get(system)
-        if (deployment === undefined) {
-          deployment = new Deployment(system, plan.perSecond)
-          deployments.set(system, deployment)
-          await deployment.warmUp(plan.warmUpMs)
-        }
-        samples.push(await deployment.measureArrival(requests, durationMs))
+    const arrive = async ({ system, label, requests }: Row) => {
+      let deployment = deployments.get(label)
+      if (deployment === undefined) {
+        deployment = new Deployment(system, plan.perSecond)
+        deployments.set(label, deployment)
+        await deployment.warmUp(plan.warmUpMs)
       }
+      return deployment.measureArrival(requests, durationMs)
     }
+    const measured = await new Schedule(rows).run(rounds, arrive, (line) =>
+      context.log(`one new process, ${line}`),
+    )
+    return [
+      ...plan.windowsMs.map((windowMs) => windowTable(measured, windowMs, plan.perSecond)),
+      startTable(measured),
+    ]
   } finally {
     await Promise.all([...deployments.values()].map((deployment) => deployment.stop()))
   }
-  return [...plan.windowsMs.map((windowMs) => windowTable(rows, windowMs, plan.perSecond)), startTable(rows)]
 }
 
-async function firstSample({ system: name, requests }: Row<Sample>, durationMs: number): Promise<Sample> {
+async function firstSample({ system: name, requests }: Row, durationMs: number): Promise<Sample> {
   const system = new System(name, Array(WORKLOAD.processes).fill(LOOPBACK))
   try {
     await system.connect(WORKLOAD.content)
@@ -129,17 +133,18 @@ async function firstSample({ system: name, requests }: Row<Sample>, durationMs: 
 }
 
 async function measureNewServices(context: Context): Promise<Table[]> {
-  const rows = rowsOf<Sample>(SERVICE_STARTS, WORKLOAD.systems, context)
+  const rows = rowsOf(SERVICE_STARTS, WORKLOAD.systems, context)
   if (rows.length === 0) return []
   const rounds = context.tries ?? (context.size === 'quick' ? 1 : 3)
   const durationMs = context.size === 'quick' ? WORKLOAD.sampleMs : START_MS
-  for (let round = 1; round <= rounds; round++) {
-    context.log(`five new processes, round ${round} of ${rounds}`)
-    for (const row of rows) row.samples.push(await firstSample(row, durationMs))
-  }
+  const measured = await new Schedule(rows).run(
+    rounds,
+    (row) => firstSample(row, durationMs),
+    (line) => context.log(`five new processes, ${line}`),
+  )
   const inMs = (samples: Sample[], key: keyof Sample) =>
     spreadOf(valuesOf(samples, key).map((value) => value / 1_000))
-  const cells = rows.map(({ title, samples }) => ({
+  const cells = measured.map(({ title, samples }) => ({
     system: title,
     'median, ms': inMs(samples, 'medianMicroseconds'),
     '99%, ms': inMs(samples, 'p99Microseconds'),

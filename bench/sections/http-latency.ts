@@ -11,6 +11,7 @@ import type { Context, SectionResult } from '../../test/support/report/report.ts
 import { formatNumber, quantile, ratios, spreadOf } from '../../test/support/report/statistics.ts'
 import type { Beside, Listening } from '../load/http-server.ts'
 import { Peer } from '../load/process.ts'
+import { entrantsOf, Schedule, samplesOf } from '../schedule.ts'
 
 const POOL = 1_000
 const QUIET = 100
@@ -18,21 +19,23 @@ const BUSY = 10_000
 const REQUESTS = 1_000
 const CONNECTIONS = 16
 const STEP = 2
+const ROUNDS = { all: 3, main: 60 }
 
 interface Setting {
   title: string
   beside: Beside
   /** Gossip messages per second. */
   gossip: number
-  rounds: number
+  /** Whether it stays for all rounds, and not only for the first few. */
+  isMain?: boolean
 }
 
 const SETTINGS: readonly Setting[] = [
-  { title: 'no member', beside: 'nothing', gossip: QUIET, rounds: 60 },
-  { title: 'three threads', beside: 'per-actor', gossip: QUIET, rounds: 60 },
-  { title: 'three threads, busy cluster', beside: 'per-actor', gossip: BUSY, rounds: 3 },
-  { title: 'one thread', beside: 'one', gossip: QUIET, rounds: 3 },
-  { title: 'calling thread', beside: 'none', gossip: QUIET, rounds: 3 },
+  { title: 'no member', beside: 'nothing', gossip: QUIET, isMain: true },
+  { title: 'three threads', beside: 'per-actor', gossip: QUIET, isMain: true },
+  { title: 'three threads, busy cluster', beside: 'per-actor', gossip: BUSY },
+  { title: 'one thread', beside: 'one', gossip: QUIET },
+  { title: 'calling thread', beside: 'none', gossip: QUIET },
 ]
 
 /** A server in its own process. Its member is in a fake cluster that can send it gossip. */
@@ -107,25 +110,33 @@ interface Measured {
   p99: number
 }
 
-async function measured(context: Context): Promise<Map<Setting, Measured[]>> {
-  const isQuick = context.size === 'quick'
-  const settings = isQuick ? SETTINGS.slice(0, 2) : SETTINGS
-  const servers = settings.map((setting) => ({ setting, server: new MeasuredServer(setting.beside) }))
-  const all = new Map<Setting, Measured[]>(settings.map((setting) => [setting, []]))
-  for (const { server, setting } of servers) {
+/** By the label of the server. */
+async function measured({ size, tries, twice, log }: Context): Promise<Map<string, Measured[]>> {
+  const isQuick = size === 'quick'
+  const settings = isQuick ? SETTINGS.filter(({ isMain }) => isMain) : SETTINGS
+  const servers = entrantsOf(settings, twice, ({ title }) => title).map(({ system, label }) => ({
+    ...system,
+    label,
+    server: new MeasuredServer(system.beside),
+  }))
+  const sample = async ({ server, gossip }: (typeof servers)[number]): Promise<Measured> => {
+    const took = await server.measure(isQuick ? 0.5 : 1.5, gossip)
+    return { p50: quantile(took, 0.5), p99: quantile(took, 0.99) }
+  }
+  const schedule = new Schedule(servers)
+  for (const { server, gossip } of servers) {
     await server.start()
-    await server.measure(1, setting.gossip)
+    await server.measure(1, gossip)
   }
-  const rounds = isQuick ? 2 : Math.max(...settings.map((setting) => setting.rounds))
-  for (let round = 0; round < rounds; round++) {
-    if (round % 8 === 0) context.log(`round ${round + 1} of ${rounds}`)
-    for (const { server, setting } of servers.filter((one) => round < one.setting.rounds)) {
-      const took = await server.measure(isQuick ? 0.5 : 1.5, setting.gossip)
-      all.get(setting)?.push({ p50: quantile(took, 0.5), p99: quantile(took, 0.99) })
-    }
-  }
+  const rounds = tries ?? (isQuick ? 2 : ROUNDS.main)
+  const first = await schedule.run(Math.min(rounds, ROUNDS.all), sample, log)
+  const further = await new Schedule(servers.filter(({ isMain }) => isMain)).run(
+    rounds - ROUNDS.all,
+    sample,
+    (line) => log(`further ${line}`),
+  )
   for (const { server } of servers) server.stop()
-  return all
+  return new Map(first.map(({ label, samples }) => [label, [...samples, ...samplesOf(further, label)]]))
 }
 
 export async function run(context: Context): Promise<SectionResult> {
@@ -137,7 +148,7 @@ export async function run(context: Context): Promise<SectionResult> {
     tables: [
       {
         title: 'Time of an HTTP request',
-        rows: [...all].map(([{ title }, runs]) => ({
+        rows: [...all].map(([title, runs]) => ({
           server: title,
           'p50, ms': spreadOf(runs.map(({ p50 }) => p50)),
           'p99, ms': spreadOf(runs.map(({ p99 }) => p99)),

@@ -9,6 +9,7 @@ import { CLIENTS, isRelease, type SystemName } from '../messaging/clients/all.ts
 import { canDelay } from '../messaging/long-path.ts'
 import { measure, type Sample, type Samples, START_MS } from '../messaging/samples.ts'
 import { WORKLOADS, type Workload } from '../messaging/workloads.ts'
+import { againLabel, entrantsOf } from '../schedule.ts'
 
 const HEADINGS: Readonly<Record<keyof Sample, string>> = {
   perSecond: 'per second',
@@ -50,18 +51,26 @@ function tableOf(title: string, samples: Samples): Table {
 
 /** The ratios of the samples of each round, which ran one after the other. */
 function ratioTables(title: string, samples: Samples): Table[] {
-  const rows = PAIRS.filter((pair) => pair.every((name) => samples.has(name))).map(([ours, theirs]) => {
-    const ratioOf = (value: keyof Sample) =>
-      ratios(valuesOf(samples.get(ours) ?? [], value), valuesOf(samples.get(theirs) ?? [], value))
-    return {
-      systems: `${ours} / ${theirs}`,
-      rate: ratioOf('perSecond'),
-      median: ratioOf('medianMicroseconds'),
-      '99%': ratioOf('p99Microseconds'),
-      CPU: ratioOf('cpuMicroseconds'),
-      'first process': ratioOf('senderMicroseconds'),
-    }
-  })
+  const [first] = samples.keys()
+  const pairs = [
+    ...PAIRS,
+    ...PAIRS.map(([ours, theirs]) => [againLabel(ours), theirs]),
+    [first, againLabel(first)],
+  ]
+  const rows = pairs
+    .filter((pair) => pair.every((name) => samples.has(name)))
+    .map(([ours, theirs]) => {
+      const ratioOf = (value: keyof Sample) =>
+        ratios(valuesOf(samples.get(ours) ?? [], value), valuesOf(samples.get(theirs) ?? [], value))
+      return {
+        systems: `${ours} / ${theirs}`,
+        rate: ratioOf('perSecond'),
+        median: ratioOf('medianMicroseconds'),
+        '99%': ratioOf('p99Microseconds'),
+        CPU: ratioOf('cpuMicroseconds'),
+        'first process': ratioOf('senderMicroseconds'),
+      }
+    })
   return rows.length === 0 ? [] : [{ title: `${title}: ratios`, rows, note: '' }]
 }
 
@@ -78,6 +87,7 @@ export async function run({
   size,
   tries,
   withRelease,
+  twice,
   systems,
   log,
   keep,
@@ -108,7 +118,12 @@ export async function run({
       continue
     }
     log(row)
-    const { first, samples } = await measure(workload, names, rounds, size === 'quick' ? 'cold' : 'warm')
+    const { first, samples } = await measure(
+      workload,
+      entrantsOf(names, twice),
+      rounds,
+      size === 'quick' ? 'cold' : 'warm',
+    )
     if (first.size > 0) tables.push(tableOf(`${workload.title}: the first ${START_MS / 1_000} s`, first))
     tables.push(tableOf(workload.title, samples), ...ratioTables(workload.title, samples))
     summary.push(summaryOf(workload, samples))

@@ -9,6 +9,7 @@ import { type Cost, measureCost } from '../overload/cost.ts'
 import { measureGoodput, PLANS, type Trial } from '../overload/goodput.ts'
 import { HANDLERS, type HandlerName, needsPostgres } from '../overload/handlers.ts'
 import { PAGE_MS } from '../overload/pages.ts'
+import { entrantsOf } from '../schedule.ts'
 
 const SYSTEMS: readonly SystemName[] = ['Folkmoot', 'previous', '0.5.0', 'HTTP', 'NATS']
 /** Rows with `pageClients` have a table for each number of HTTP clients, and fewer loads. */
@@ -63,7 +64,7 @@ function goodputPlot(name: string, subject: string, trials: readonly Trial[]): P
   }
 }
 
-const cpuRatio = ({ ours, theirs }: Cost) => medianWithin(ours.map((value, i) => value / theirs[i]))
+const cpuRatio = (ours: number[], theirs: number[]) => medianWithin(ours.map((value, i) => value / theirs[i]))
 
 function costTable(costs: readonly Cost[]): Table {
   return {
@@ -72,14 +73,16 @@ function costTable(costs: readonly Cost[]): Table {
       workload: `${cost.handler}, ${cost.load}`,
       'Folkmoot, µs': median(cost.ours),
       '0.5.0, µs': median(cost.theirs),
-      ratio: cpuRatio(cost),
+      ratio: cpuRatio(cost.ours, cost.theirs),
+      ...(cost.again.length > 0 && { 'ratio, Folkmoot again': cpuRatio(cost.again, cost.theirs) }),
       refusals: cost.refusals,
     })),
     note: `For a request, in both processes. The ratio is the median of ${costs[0].ours.length} paired rounds, with its 95% confidence interval.`,
   }
 }
 
-export async function run({ size, rows, systems, withRelease, log, keep }: Context): Promise<SectionResult> {
+export async function run(context: Context): Promise<SectionResult> {
+  const { size, rows, systems, withRelease, twice, log, keep } = context
   checkNames('--rows', rows, { ...HANDLERS, ...COSTLY })
   checkNames('--systems', systems, CLIENTS)
   const isChosen = (row: string) => rows?.includes(row) ?? true
@@ -104,7 +107,7 @@ export async function run({ size, rows, systems, withRelease, log, keep }: Conte
       const subject = `handler that ${HANDLERS[handler].title}${pages}`
       const loads = clients === 0 || size === 'quick' ? plan.loads : LOADS_BESIDE_PAGES
       log(`${handler}${pages}`)
-      const { capacity, trials } = await measureGoodput(handler, names, {
+      const { capacity, trials } = await measureGoodput(handler, entrantsOf(names, twice), {
         ...plan,
         loads,
         pageClients: clients,
@@ -122,7 +125,7 @@ export async function run({ size, rows, systems, withRelease, log, keep }: Conte
   const costs: Cost[] = []
   for (const handler of CHEAP.filter(isChosen)) {
     log(handler)
-    costs.push(...(await measureCost(handler, size)))
+    costs.push(...(await measureCost(handler, context)))
   }
   if (costs.length > 0) result.tables.push(costTable(costs))
   return result

@@ -12,6 +12,7 @@ import { Peer } from '../load/process.ts'
 import { FolkmootProcess } from '../members/folkmoot-process.ts'
 import type { MeasuredMember } from '../members/measured-member.ts'
 import { SerfAgentProcess } from '../members/serf-agent-process.ts'
+import { entrantsOf, Schedule } from '../schedule.ts'
 
 const POOL = 10_000
 const RATE = 1_000
@@ -129,31 +130,28 @@ function costRow(who: string, { atRest }: Measured): SectionResult['tables'][num
 
 export async function run(context: Context): Promise<SectionResult> {
   const [times, seconds] = context.size === 'quick' ? [1, 1] : [2, 3]
-  const [ours, theirs] = [empty(), empty()]
-  const hasSerf = serfVersion() !== undefined
-  for (let i = 0; i < times; i++) {
-    context.log(`round ${i + 1} of ${times}`)
-    const member = await FolkmootProcess.start('pings')
-    await measure(member, ours, seconds)
+  const systems = serfVersion() === undefined ? ['Folkmoot'] : ['Folkmoot', 'serf agent']
+  const entrants = entrantsOf(systems, context.twice).map((one) => ({ ...one, measured: empty() }))
+  const turn = async ({ system, measured }: (typeof entrants)[number]) => {
+    const member = await (system === 'Folkmoot'
+      ? FolkmootProcess.start('pings')
+      : SerfAgentProcess.start('pings-agent'))
+    await measure(member, measured, seconds)
     await member.stop()
-    if (!hasSerf) continue
-    const agent = await SerfAgentProcess.start('pings-agent')
-    await measure(agent, theirs, seconds)
-    await agent.stop()
   }
-  const both = [['Folkmoot', ours] as const, ...(hasSerf ? [['serf agent', theirs] as const] : [])]
+  await new Schedule(entrants).run(context.tries ?? times, turn, context.log)
   return {
     title: 'Answering pings',
     method: `A peer pings one member on loopback 1,000 times a second: while it is idle, while it merges a push/pull of ${formatNumber(POOL)} members for the first time, and while ${formatNumber(EVENTS)} user events a second arrive. Cost is that of the process at ${formatNumber(COST_RATE)} pings a second; the flood keeps ${FLOOD_UNDER_WAY} under way.`,
     tables: [
       {
         title: 'From a ping to its ack',
-        rows: both.flatMap(([who, measured]) => latencyRows(who, measured)),
+        rows: entrants.flatMap(({ label, measured }) => latencyRows(label, measured)),
         note: 'The pinger, the sender and the member share the cores: what waits for a processor is in these times. Answers that came while the pinger itself was held up are left out.',
       },
       {
         title: 'Cost of a ping',
-        rows: both.map(([who, measured]) => costRow(who, measured)),
+        rows: entrants.map(({ label, measured }) => costRow(label, measured)),
         note: 'User and system time of all threads.',
       },
     ],
@@ -163,7 +161,7 @@ export async function run(context: Context): Promise<SectionResult> {
         title: 'From a ping to its ack, by share of the pings',
         x: { label: 'share of the pings that wait at most so long, %', scale: 'linear' },
         y: { label: 'milliseconds', scale: 'log' },
-        series: both.flatMap(([who, { trips }]) =>
+        series: entrants.flatMap(({ label: who, measured: { trips } }) =>
           KINDS.filter(([kind]) => kind !== 'idle').map(([kind, title]) => ({
             name: `${who}, ${title}`,
             points: [0.1, 0.25, 0.5, 0.75, 0.9, 0.95, 0.99].map((share) => ({

@@ -9,13 +9,14 @@ import { PROCESSES, RATES, runTrial } from '../presence/trials.ts'
 const ENTRIES = 50_000
 const LOADED = { small: 100_000, large: 1_000_000 }
 
-async function changes({ size, tries }: Context): Promise<Table[]> {
+async function changes({ size, tries, twice = false }: Context): Promise<Table[]> {
   if (brokerVersion('Redis') === undefined) return []
   const systems = await runTrial(
     'churn',
     ENTRIES,
     tries ?? (size === 'quick' ? 1 : 3),
     size === 'quick' ? 1 : 3,
+    twice,
   )
   const rows = RATES.flatMap((rate, i) =>
     systems.map(({ system, samples }) => ({

@@ -7,6 +7,7 @@ import { checkNames } from '../../test/support/usage.ts'
 import type { MemberKind } from '../members/process-cluster.ts'
 import { measurePropagation, type Operation, type PropagationOrder } from '../members/propagation.ts'
 import { hasSerfLibrary } from '../members/serf-library-process.ts'
+import { entrantsOf } from '../schedule.ts'
 
 /** Within `settleMs`, each member has probed all others. */
 const FULL = { members: 30, messages: 30, crashes: 21, settleMs: 40_000 }
@@ -83,28 +84,28 @@ function resultOf(members: number, measured: readonly Tries[]): SectionResult {
 }
 
 /** One cluster for each system, and one more with Serf agents among Folkmoot's members. */
-function ordersOf({ size, tries, rows, systems, withRelease }: Context): [string, PropagationOrder][] {
+function ordersOf({ size, tries, rows, systems, withRelease, twice }: Context): [string, PropagationOrder][] {
   const scope = size === 'quick' ? QUICK : FULL
   const counts = tries === undefined ? {} : { crashes: tries, messages: Math.min(FULL.messages, 3 * tries) }
   const hasAgent = serfVersion() !== undefined
   const isInstalled = (kind: MemberKind) =>
     kind === 'serf agent' ? hasAgent : !isSerf(kind) || hasSerfLibrary
   const chosen = (rows ?? Object.keys(OPERATIONS)).filter(isOperation)
-  return [...new Set([...(systems ?? ['Folkmoot', 'Serf']), ...(withRelease ? ['previous'] : [])])]
-    .filter((system) => isInstalled(SYSTEMS[system]))
-    .flatMap((system) => {
-      const kind = SYSTEMS[system]
-      const settleMs = isSerf(kind) ? Math.min(SERF_SETTLE_MS, scope.settleMs) : scope.settleMs
-      return [
-        chosen.filter((operation) => operation !== 'agent-crash'),
-        chosen.filter((operation) => operation === 'agent-crash' && hasAgent && !isSerf(kind)),
-      ]
-        .filter((operations) => operations.length > 0)
-        .map((operations): [string, PropagationOrder] => [
-          system,
-          { ...scope, ...counts, settleMs, kind, operations },
-        ])
-    })
+  const names = [...new Set([...(systems ?? ['Folkmoot', 'Serf']), ...(withRelease ? ['previous'] : [])])]
+  const installed = names.filter((system) => isInstalled(SYSTEMS[system]))
+  return entrantsOf(installed, twice).flatMap(({ system, label }) => {
+    const kind = SYSTEMS[system]
+    const settleMs = isSerf(kind) ? Math.min(SERF_SETTLE_MS, scope.settleMs) : scope.settleMs
+    return [
+      chosen.filter((operation) => operation !== 'agent-crash'),
+      chosen.filter((operation) => operation === 'agent-crash' && hasAgent && !isSerf(kind)),
+    ]
+      .filter((operations) => operations.length > 0)
+      .map((operations): [string, PropagationOrder] => [
+        label,
+        { ...scope, ...counts, settleMs, kind, operations },
+      ])
+  })
 }
 
 export async function run(context: Context): Promise<SectionResult> {

@@ -7,6 +7,7 @@ import { promisify } from 'node:util'
 import type { Context, SectionResult } from '../../test/support/report/report.ts'
 import { spreadOf, valuesOf } from '../../test/support/report/statistics.ts'
 import type { Sharing, SharingCost } from '../members/sharing-program.ts'
+import { entrantsOf, Schedule } from '../schedule.ts'
 
 const PROGRAM = fileURLToPath(new URL('../members/sharing-program.js', import.meta.url))
 const TITLES: Record<Sharing, string> = {
@@ -17,29 +18,28 @@ const TITLES: Record<Sharing, string> = {
 const HELD: readonly Sharing[] = ['nothing', 'shared', 'each']
 const MIB = 2 ** 20
 
-export async function run(context: Context): Promise<SectionResult> {
-  const rounds = context.size === 'quick' ? 1 : 5
-  const all = new Map<Sharing, SharingCost[]>(HELD.map((held) => [held, []]))
-  for (let round = 0; round < rounds; round++) {
-    context.log(`round ${round + 1} of ${rounds}`)
-    for (const held of HELD) {
-      const { stdout } = await promisify(execFile)(process.execPath, [PROGRAM, held])
-      const cost: SharingCost = JSON.parse(stdout)
-      all.get(held)?.push({ ...cost, memory: cost.memory / MIB })
-    }
-  }
+async function costOf(held: Sharing): Promise<SharingCost> {
+  const { stdout } = await promisify(execFile)(process.execPath, [PROGRAM, held])
+  const cost: SharingCost = JSON.parse(stdout)
+  return { ...cost, memory: cost.memory / MIB }
+}
+
+export async function run({ size, tries, twice, log }: Context): Promise<SectionResult> {
+  const rounds = tries ?? (size === 'quick' ? 1 : 5)
+  const schedule = new Schedule(entrantsOf(HELD, twice, (held) => TITLES[held]))
+  const all = await schedule.run(rounds, ({ system }) => costOf(system), log)
   return {
     title: 'One member for eight processes',
     method: 'Eight workers of `node:cluster` with small HTTP servers, and their primary process.',
     tables: [
       {
         title: 'Cost of all nine processes',
-        rows: HELD.map((held) => ({
-          workers: TITLES[held],
-          MiB: spreadOf(valuesOf(all.get(held) ?? [], 'memory')),
-          'CPU ms to start, each': spreadOf(valuesOf(all.get(held) ?? [], 'cpu')),
-          ...(held === 'shared' && {
-            'added delay of an event, ms': spreadOf(valuesOf(all.get(held) ?? [], 'later')),
+        rows: all.map(({ system, label, samples }) => ({
+          workers: label,
+          MiB: spreadOf(valuesOf(samples, 'memory')),
+          'CPU ms to start, each': spreadOf(valuesOf(samples, 'cpu')),
+          ...(system === 'shared' && {
+            'added delay of an event, ms': spreadOf(valuesOf(samples, 'later')),
           }),
         })),
         note: 'Proportional memory five seconds after the start. CPU of import and `create()` in workers that attach.',

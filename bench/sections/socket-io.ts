@@ -8,6 +8,7 @@ import { Calls, kill, killAtExit } from '../../test/support/processes/child-proc
 import { cpuOf } from '../../test/support/processes/process-cost.ts'
 import type { Context, SectionResult } from '../../test/support/report/report.ts'
 import { median, spreadOf, valuesOf } from '../../test/support/report/statistics.ts'
+import { entrantsOf, Schedule } from '../schedule.ts'
 import type { AdapterName, SocketIoBenchFunctions } from '../socket-io/program.ts'
 
 const SIZES = { '100 bytes': 100, '2 kB': 2_000, '200 kB': 200_000 }
@@ -78,7 +79,7 @@ class Deployment {
   }
 }
 
-function rowOf(payload: string, adapter: AdapterName, samples: readonly Sample[]) {
+function rowOf(payload: string, adapter: string, samples: readonly Sample[]) {
   return {
     payload,
     adapter,
@@ -88,7 +89,7 @@ function rowOf(payload: string, adapter: AdapterName, samples: readonly Sample[]
   }
 }
 
-export async function run({ size, log }: Context): Promise<SectionResult> {
+export async function run({ size, tries, twice, log }: Context): Promise<SectionResult> {
   const version = brokerVersion('Redis')
   const result: SectionResult = {
     title: 'Socket.IO adapters',
@@ -101,23 +102,24 @@ export async function run({ size, log }: Context): Promise<SectionResult> {
   }
 
   const [rounds, durationMs] = size === 'quick' ? [1, SAMPLE_MS / 4] : [5, SAMPLE_MS]
-  const [folkmoot, redis] = [new Deployment(), new Deployment()]
+  const entrants = entrantsOf<AdapterName>(['Folkmoot', 'Redis'], twice).map((one) => ({
+    ...one,
+    deployment: new Deployment(),
+  }))
+  const schedule = new Schedule(entrants)
   const rows = []
   try {
-    await Promise.all([folkmoot.start('Folkmoot'), redis.start('Redis')])
+    await Promise.all(entrants.map(({ deployment, system }) => deployment.start(system)))
     for (const [payload, bytes] of Object.entries(SIZES)) {
       log(`${payload}`)
-      const [ours, theirs]: Sample[][] = [[], []]
-      for (let round = 0; round <= rounds; round++) {
-        ours.push(await folkmoot.sample(bytes, durationMs))
-        theirs.push(await redis.sample(bytes, durationMs))
-      }
+      const measured = await schedule.run(1 + (tries ?? rounds), ({ deployment }) =>
+        deployment.sample(bytes, durationMs),
+      )
       // The first round is the warm-up.
-      for (const samples of [ours, theirs]) samples.shift()
-      rows.push(rowOf(payload, 'Folkmoot', ours), rowOf(payload, 'Redis', theirs))
+      rows.push(...measured.map(({ label, samples }) => rowOf(payload, label, samples.slice(1))))
     }
   } finally {
-    await Promise.all([folkmoot.stop(), redis.stop()])
+    await Promise.all(entrants.map(({ deployment }) => deployment.stop()))
   }
   const note =
     'Latency is from emit() to the client, one broadcast at a time. ' +

@@ -18,6 +18,7 @@ import { Peer } from '../load/process.ts'
 import { FolkmootProcess } from '../members/folkmoot-process.ts'
 import type { MeasuredMember } from '../members/measured-member.ts'
 import { hasSerfLibrary, startSerf } from '../members/serf-library-process.ts'
+import { againLabel, entrantsOf, runsOf, Schedule } from '../schedule.ts'
 
 const SIZES = [1_000, 10_000, 100_000]
 const QUICK_SIZES = [10_000]
@@ -88,22 +89,21 @@ async function once(member: MeasuredMember, size: number): Promise<Measured> {
 async function measured(context: Context): Promise<Map<number, Runs<Measured>>> {
   const [sizes, times] = context.size === 'quick' ? ([QUICK_SIZES, 1] as const) : ([SIZES, 3] as const)
   const all = new Map<number, Runs<Measured>>()
+  const schedule = new Schedule(entrantsOf(['Folkmoot', 'Serf'], context.twice))
   for (const size of sizes) {
     context.log(`${formatNumber(size)} members`)
-    const runs: Runs<Measured> = { ours: [], theirs: [] }
-    for (let i = 0; i < (context.tries ?? times); i++) {
-      runs.ours.push(await once(await FolkmootProcess.start('joining'), size))
-      const serf = await startSerf('joining-serf')
-      if (serf !== undefined) runs.theirs.push(await once(serf, size))
-    }
-    all.set(size, runs)
+    const runs = await schedule.run(context.tries ?? times, async ({ system }) => {
+      const member = await (system === 'Serf' ? startSerf('joining-serf') : FolkmootProcess.start('joining'))
+      return member === undefined ? [] : [await once(member, size)]
+    })
+    all.set(size, runsOf(runs.map(({ label, samples }) => ({ label, samples: samples.flat() }))))
   }
   return all
 }
 
 function rowsOf(all: Map<number, Runs<Measured>>): SectionResult['tables'][number]['rows'] {
-  return [...all].flatMap(([size, { ours, theirs }]) =>
-    [['Folkmoot', ours] as const, ['Serf', theirs] as const]
+  return [...all].flatMap(([size, { ours, theirs, again = [] }]) =>
+    [['Folkmoot', ours] as const, ['Serf', theirs] as const, [againLabel('Folkmoot'), again] as const]
       .filter(([, runs]) => runs.length > 0)
       .map(([who, runs]) => ({
         members: `${formatNumber(size)}, ${who}`,
@@ -112,10 +112,10 @@ function rowsOf(all: Map<number, Runs<Measured>>): SectionResult['tables'][numbe
         'CPU µs/member, nothing new': spreadOf(valuesOf(runs, 'again')),
         'peak bytes/member': spreadOf(valuesOf(runs, 'peak')),
         'settled bytes/member': spreadOf(valuesOf(runs, 'settled')),
-        ...(runs === ours && theirs.length > 0
+        ...(runs !== theirs && theirs.length > 0
           ? {
-              'share of Serf’s CPU': ratios(valuesOf(ours, 'cpu'), valuesOf(theirs, 'cpu')),
-              'share, nothing new': ratios(valuesOf(ours, 'again'), valuesOf(theirs, 'again')),
+              'share of Serf’s CPU': ratios(valuesOf(runs, 'cpu'), valuesOf(theirs, 'cpu')),
+              'share, nothing new': ratios(valuesOf(runs, 'again'), valuesOf(theirs, 'again')),
             }
           : {}),
       })),

@@ -16,6 +16,7 @@ import {
   type Trial,
   type TrialOrder,
 } from '../large/trial.ts'
+import { entrantsOf } from '../schedule.ts'
 import { simulate } from '../simulated/scenarios.ts'
 
 const FULL = { sizes: [30, 100, 300, 1_000, 3_000], repeats: 3 }
@@ -35,6 +36,8 @@ const COLUMNS = {
   bytes: 'idle bytes/s',
 } as const
 
+type LiveOrder = TrialOrder & { label: string }
+
 interface Step {
   members: number
   system: string
@@ -43,7 +46,7 @@ interface Step {
   cells: Record<string, Cell>
 }
 
-function liveStep({ members, system, joinsPerSecond }: TrialOrder, trials: readonly Trial[]): Step {
+function liveStep({ members, label: system, joinsPerSecond }: LiveOrder, trials: readonly Trial[]): Step {
   const all = trials.flatMap(({ measurements }) => measurements)
   const timeOf = (scenario: Scenario) => completionCell(all.filter((one) => one.scenario === scenario))
   const idle = trials.flatMap((trial) => trial.idle.filter(({ isPacked }) => isPacked))
@@ -143,9 +146,9 @@ export async function run(context: Context): Promise<SectionResult> {
   let orders = sizes
     .filter((members) => members <= MAX_LIVE_MEMBERS)
     .flatMap((members) =>
-      systems.map(
-        (system): TrialOrder => ({
-          system,
+      entrantsOf(systems, context.twice).map(
+        (entrant): LiveOrder => ({
+          ...entrant,
           members,
           scenarios: ['join', 'idle', 'event', 'crash'],
           joinsPerSecond: context.joinsPerSecond ?? defaultJoinRate(members),
@@ -169,7 +172,7 @@ export async function run(context: Context): Promise<SectionResult> {
   }
   while (orders.length > 0) {
     const [order] = orders
-    context.log(`${formatNumber(order.members)} live members, ${order.system}`, secondsLeft())
+    context.log(`${formatNumber(order.members)} live members, ${order.label}`, secondsLeft())
     const step = await measureLive(order, runs, context)
     add(step)
     orders = orders.slice(1).filter(({ system }) => step.isCarried || system !== order.system)
@@ -183,7 +186,7 @@ export async function run(context: Context): Promise<SectionResult> {
   return resultOf(steps)
 }
 
-async function measureLive(order: TrialOrder, runs: number, { log }: Context): Promise<Step> {
+async function measureLive(order: LiveOrder, runs: number, { log }: Context): Promise<Step> {
   const trials: Trial[] = []
   try {
     while (trials.length < runs && !trials.at(-1)?.isAbandoned) trials.push(await runTrial(order))
@@ -192,7 +195,7 @@ async function measureLive(order: TrialOrder, runs: number, { log }: Context): P
     log(`the cluster has crashed: ${error instanceof Error ? error.message : error}`)
     return {
       members: order.members,
-      system: order.system,
+      system: order.label,
       isCarried: false,
       cells: { [COLUMNS.formed]: 'crashed' },
     }

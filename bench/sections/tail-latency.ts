@@ -8,6 +8,7 @@ import { START_MS } from '../messaging/samples.ts'
 import { LOOPBACK, System } from '../messaging/system.ts'
 import { clockMs, type Span, type Timeline } from '../messaging/timeline.ts'
 import { WORKLOADS } from '../messaging/workloads.ts'
+import { type Entrant, entrantsOf, Schedule } from '../schedule.ts'
 
 const PHASES = 3
 const WORKLOAD = WORKLOADS['service-payload']
@@ -49,7 +50,10 @@ function rowOf(phase: Phase, timelines: readonly Timeline[]): Record<string, Cel
   }
 }
 
-async function rowsOf(name: SystemName, phaseMs: number): Promise<Record<string, Cell>[]> {
+async function rowsOf(
+  { system: name, label }: Entrant<SystemName>,
+  phaseMs: number,
+): Promise<Record<string, Cell>[]> {
   const system = new System(
     name,
     Array.from({ length: WORKLOAD.processes }, () => LOOPBACK),
@@ -67,7 +71,7 @@ async function rowsOf(name: SystemName, phaseMs: number): Promise<Record<string,
     }
     const recorded = await timelines()
     return phases.map((phase, i) => ({
-      system: `${name}, from ${(i * phaseMs) / 1_000} s`,
+      system: `${label}, from ${(i * phaseMs) / 1_000} s`,
       ...rowOf(phase, recorded),
     }))
   } finally {
@@ -75,12 +79,15 @@ async function rowsOf(name: SystemName, phaseMs: number): Promise<Record<string,
   }
 }
 
-export async function run({ size, systems = ['Folkmoot', 'Redis'] }: Context): Promise<SectionResult> {
+export async function run({ size, twice, systems = ['Folkmoot', 'Redis'] }: Context): Promise<SectionResult> {
   checkNames('--systems', systems, CLIENTS)
-  const rows: Record<string, Cell>[] = []
-  for (const name of WORKLOAD.systems)
-    if (systems.includes(name))
-      rows.push(...(await rowsOf(name, size === 'quick' ? WORKLOAD.sampleMs : START_MS)))
+  const entrants = entrantsOf(
+    WORKLOAD.systems.filter((name) => systems.includes(name)),
+    twice,
+  )
+  const phaseMs = size === 'quick' ? WORKLOAD.sampleMs : START_MS
+  const measured = await new Schedule(entrants).run(1, (entrant) => rowsOf(entrant, phaseMs))
+  const rows = measured.flatMap(({ samples }) => samples.flat())
   const note =
     'A request is in a collection if the main thread of its caller or receiver has paused for one meanwhile.'
   const title = 'The slowest requests'

@@ -89,6 +89,8 @@ export interface Context {
   limitMs?: number | undefined
   /** Whether the last release is measured too. */
   withRelease?: boolean
+  /** Whether the first system of a comparison is also entered as the last. */
+  twice?: boolean
   /** The workloads and systems to measure, in a section that has several; undefined for all. */
   rows?: readonly string[] | undefined
   systems?: readonly string[] | undefined

@@ -41,6 +41,8 @@ export function ratios(ours: readonly number[], theirs: readonly number[]): Spre
 export interface Runs<Measured> {
   ours: Measured[]
   theirs: Measured[]
+  /** Of Folkmoot's second entry, if it has one. */
+  again?: Measured[]
 }
 
 /** One value of each run. */
