@@ -4,7 +4,7 @@
  */
 import { dirname } from 'node:path'
 import { bundlers, consumer, hosts, NODE_LINES, nodeBinary, officialNode } from './packaging/installations.ts'
-import { RELEASES, type Release, releasedFolder } from './support/released.ts'
+import { releasedFolder, TESTED_RELEASES } from './support/released.ts'
 import { IS_RELEASE } from './support/scale.ts'
 
 async function installNodes(): Promise<void> {
@@ -13,7 +13,4 @@ async function installNodes(): Promise<void> {
 }
 
 await Promise.all([installNodes(), hosts(), consumer(), IS_RELEASE && bundlers()])
-const releases = IS_RELEASE
-  ? (Object.keys(RELEASES) as Release[])
-  : (['0.3.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0', '0.8.0'] as const)
-for (const release of releases) releasedFolder(release)
+for (const release of TESTED_RELEASES) releasedFolder(release)

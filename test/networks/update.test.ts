@@ -10,7 +10,13 @@ import { eventually } from '../support/eventually.ts'
 import { type Machine, VirtualNetwork, withoutNamespaces } from '../support/networks/virtual-network.ts'
 import { type Program, SerfAgent, withoutSerf } from '../support/processes/serf-agent.ts'
 import { allAlive } from '../support/processes/test-member.ts'
-import { type Release, releasedFolder, withoutReleased } from '../support/released.ts'
+import {
+  PREVIOUS_RELEASE,
+  type Release,
+  releasedFolder,
+  TESTED_RELEASES,
+  withoutReleased,
+} from '../support/released.ts'
 import { IS_RELEASE } from '../support/scale.ts'
 
 const skip = withoutNamespaces || withoutSerf || withoutReleased
@@ -18,10 +24,6 @@ const skip = withoutNamespaces || withoutSerf || withoutReleased
  * Time for several rounds of gossip, in which messages of older members about newer ones spread.
  */
 const SPREAD_MS = IS_RELEASE ? 5_000 : 2_000
-/** The released versions in the clusters, oldest first. */
-const VERSIONS: readonly Release[] = IS_RELEASE
-  ? ['0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0']
-  : ['0.3.0', '0.7.0']
 
 const nameOf = ({ namespace }: Machine) => namespace
 
@@ -38,7 +40,7 @@ function programOf(release: Release): Program {
 
 describe('released versions', { concurrency: 2, skip }, () => {
   // A build blocks this process, so it must not happen while a cluster runs.
-  before(() => VERSIONS.map(programOf))
+  before(() => TESTED_RELEASES.map(programOf))
 
   if (IS_RELEASE)
     test('replaces members of the first release beside Serf agents, with `advertise` set', async (t) => {
@@ -93,7 +95,7 @@ describe('released versions', { concurrency: 2, skip }, () => {
 
   test('replaces released members with default settings', async (t) => {
     const network = new VirtualNetwork(t)
-    const releases = IS_RELEASE ? [...VERSIONS, '0.7.0' as const] : VERSIONS
+    const releases = [...TESTED_RELEASES, PREVIOUS_RELEASE] as const
     const machines = releases.map(() => network.addRouted())
     const started: SerfAgent[] = []
     const start = async (program: Program, number: number, seed?: Machine) => {
@@ -124,7 +126,7 @@ describe('released versions', { concurrency: 2, skip }, () => {
   test('delivers the same events to all versions and to Serf', async (t) => {
     const network = new VirtualNetwork(t)
     // Two members of each version, so that one can be killed.
-    const versions: Program[] = [...VERSIONS.map(programOf), 'folkmoot']
+    const versions: Program[] = [...TESTED_RELEASES.map(programOf), 'folkmoot']
     const programs: Program[] = ['serf', ...versions.flatMap((program) => [program, program])]
     const machines = programs.map(() => network.addRouted())
     const pool: SerfAgent[] = []
@@ -166,12 +168,12 @@ describe('released versions', { concurrency: 2, skip }, () => {
 
   test('sends acks over TCP that released versions accept', async (t) => {
     const network = new VirtualNetwork(t)
-    const [seed, ...machines] = Array.from({ length: VERSIONS.length + 1 }, () => network.add())
+    const [seed, ...machines] = Array.from({ length: TESTED_RELEASES.length + 1 }, () => network.add())
     network.drop({ protocol: 'udp' })
     const start = (name: string, program: Program, { ip, namespace }: Machine, ...flags: string[]) =>
       SerfAgent.run(t, { program, name, namespace, flags: [`-bind=${ip}`, ...flags] })
     await start('new', 'folkmoot', seed)
-    for (const [i, release] of VERSIONS.entries()) {
+    for (const [i, release] of TESTED_RELEASES.entries()) {
       const agent = await start(release, programOf(release), machines[i], `-retry-join=${seed.ip}`)
       await eventually(`${release} gets the ack`, () => /new \(\S+\) answers over TCP/.test(agent.output))
     }

@@ -1,5 +1,5 @@
 /**
- * The programs in the READMEs of the first release, 0.5.0 and 0.6.0, read from the history of the
+ * The programs in the READMEs of the first release and of those since 0.5.0, read from the history of the
  * repository. They still run with their expected output.
  */
 import assert from 'node:assert/strict'
@@ -70,7 +70,7 @@ describe('programs of the first release', { concurrency: 2, skip: withoutRelease
     })
 })
 
-for (const release of ['0.5.0', '0.6.0', '0.7.0'] as const)
+for (const release of ['0.5.0', '0.6.0', '0.7.0', '0.8.0'] as const)
   test(`runs the program of ${release} until a signal`, { skip: withoutReleased }, async () => {
     const [program] = programsOf(RELEASES[release], /```js\n(.*?)```/gs)
     assert.match(await outputOf(program, ['one'], /joined one/), /^one is listening on 127\.0\.0\.1:\d+/)

@@ -58,7 +58,7 @@ test('a process with another protocol waits, and takes the member over from the 
   assert.deepEqual(await aboutMembers(peer), [])
 })
 
-for (const release of IS_RELEASE ? (['0.3.0', '0.4.0'] as const) : (['0.4.0'] as const))
+for (const release of IS_RELEASE ? (['0.3.0', '0.4.0'] as const) : [])
   test(`a process waits for those of ${release}, which wait for it in a rollback`, {
     skip: withoutReleased,
   }, async (t) => {

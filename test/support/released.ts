@@ -22,13 +22,18 @@ export const RELEASES = {
 } as const
 export type Release = keyof typeof RELEASES
 
-/** The control of the benchmarks and of the stage `compatibility`. */
+/** The baseline of the comparison, of the benchmarks and of the stage `compatibility`. */
 export const PREVIOUS_RELEASE = '0.8.0' satisfies Release
 
-/** The releases with requests and published messages. Only the release run covers the older ones. */
-export const LINKED_RELEASES: readonly Release[] = IS_RELEASE
-  ? ['0.4.0', '0.5.0', '0.6.0', '0.7.0', '0.8.0']
+/** The releases that tests build, oldest first. Only the release run builds the older ones. */
+export const TESTED_RELEASES: readonly Release[] = IS_RELEASE
+  ? (Object.keys(RELEASES) as Release[])
   : [PREVIOUS_RELEASE]
+
+/** Those with requests and published messages. */
+export const LINKED_RELEASES: readonly Release[] = TESTED_RELEASES.filter(
+  (release) => !['0.1.0', '0.2.0', '0.3.0'].includes(release),
+)
 
 /** Those that also have presence, PostgreSQL, and today's protocols of `share` and Socket.IO. */
 export const RECENT_RELEASES: readonly Release[] = LINKED_RELEASES.filter((release) => release !== '0.4.0')

@@ -17,6 +17,7 @@ import { z } from 'zod'
 import { checkout } from '../../support/checkout.ts'
 import { folderOf, LOAD_TOLERANT } from '../../support/local.ts'
 import { releasedFolder, withoutReleased } from '../../support/released.ts'
+import { IS_RELEASE } from '../../support/scale.ts'
 
 async function memberOf(t: TestContext, entry: string, warnings: string[] = []): Promise<Cluster> {
   const other: { Cluster: typeof Cluster } = await import(pathToFileURL(entry).href)
@@ -72,28 +73,30 @@ test('all add-ons work with a Cluster of another copy', async (t) => {
   await assertHasDashboard(t, cluster)
 })
 
-test('add-ons work with a Cluster of 0.5.0', { skip: withoutReleased }, async (t) => {
-  const cluster = await memberOf(t, join(releasedFolder('0.5.0'), 'lib', 'index.js'))
-  await typed(cluster, { events: { load: z.number() } }).userEvent('load', 5)
-  await createAdapter(cluster)
-  const client = await connect((await serveAgent(cluster, { address: '127.0.0.1:0' })).address)
-  t.after(() => client.shutdown())
-  await client.setTags({ role: 'web' })
-  assert.equal(cluster.localMember().tags.role, 'web')
-  await assertHasMetrics(t, cluster)
-  await assertHasDashboard(t, cluster)
-})
+if (IS_RELEASE)
+  test('add-ons work with a Cluster of 0.5.0', { skip: withoutReleased }, async (t) => {
+    const cluster = await memberOf(t, join(releasedFolder('0.5.0'), 'lib', 'index.js'))
+    await typed(cluster, { events: { load: z.number() } }).userEvent('load', 5)
+    await createAdapter(cluster)
+    const client = await connect((await serveAgent(cluster, { address: '127.0.0.1:0' })).address)
+    t.after(() => client.shutdown())
+    await client.setTags({ role: 'web' })
+    assert.equal(cluster.localMember().tags.role, 'web')
+    await assertHasMetrics(t, cluster)
+    await assertHasDashboard(t, cluster)
+  })
 
-test('add-ons work with an older Cluster, or reject it at once', { skip: withoutReleased }, async (t) => {
-  const cluster = await memberOf(t, join(releasedFolder('0.3.0'), 'lib', 'index.js'))
-  const refusal = { code: 'ERR_INVALID_ARGUMENT', message: /must be newer than 0\.4$/ }
-  assert.throws(() => typed(cluster, {}), refusal)
-  await assert.rejects(createAdapter(cluster), refusal)
-  await assert.rejects(serveAgent(cluster, { address: '127.0.0.1:0' }), refusal)
-  assert.throws(() => dashboard(cluster, { open: true }), { ...refusal, message: /0\.4 or newer/ })
-  const server = createServer(health(cluster)).listen(0, '127.0.0.1')
-  t.after(() => server.close().closeAllConnections())
-  await once(server, 'listening')
-  assert.equal((await fetch(`http://127.0.0.1:${Object(server.address()).port}/readyz`)).status, 200)
-  await assertHasMetrics(t, cluster)
-})
+if (IS_RELEASE)
+  test('add-ons work with an older Cluster, or reject it at once', { skip: withoutReleased }, async (t) => {
+    const cluster = await memberOf(t, join(releasedFolder('0.3.0'), 'lib', 'index.js'))
+    const refusal = { code: 'ERR_INVALID_ARGUMENT', message: /must be newer than 0\.4$/ }
+    assert.throws(() => typed(cluster, {}), refusal)
+    await assert.rejects(createAdapter(cluster), refusal)
+    await assert.rejects(serveAgent(cluster, { address: '127.0.0.1:0' }), refusal)
+    assert.throws(() => dashboard(cluster, { open: true }), { ...refusal, message: /0\.4 or newer/ })
+    const server = createServer(health(cluster)).listen(0, '127.0.0.1')
+    t.after(() => server.close().closeAllConnections())
+    await once(server, 'listening')
+    assert.equal((await fetch(`http://127.0.0.1:${Object(server.address()).port}/readyz`)).status, 200)
+    await assertHasMetrics(t, cluster)
+  })
