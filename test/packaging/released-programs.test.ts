@@ -70,8 +70,13 @@ describe('programs of the first release', { concurrency: 2, skip: withoutRelease
     })
 })
 
-for (const release of ['0.5.0', '0.6.0', '0.7.0', '0.8.0'] as const)
+for (const [release, lastLine] of [
+  ['0.5.0', /joined one/],
+  ['0.6.0', /joined one/],
+  ['0.7.0', /joined one/],
+  ['0.8.0', /one greets Ada/],
+] as const)
   test(`runs the program of ${release} until a signal`, { skip: withoutReleased }, async () => {
     const [program] = programsOf(RELEASES[release], /```js\n(.*?)```/gs)
-    assert.match(await outputOf(program, ['one'], /joined one/), /^one is listening on 127\.0\.0\.1:\d+/)
+    assert.match(await outputOf(program, ['one'], lastLine), /^one is listening on 127\.0\.0\.1:\d+/)
   })
