@@ -1,5 +1,6 @@
 /** Leaders and candidates of a real store that responds slowly or not at all. */
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
 import { type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Leading, Term } from 'folkmoot/etcd'
@@ -18,6 +19,8 @@ const STRETCH = IS_RELEASE ? 1 : 3
 const ttl = STRETCH * TTL_MS
 const [WRITE_MS, RESPONSE_MS, CHECKPOINT_INTERVAL_MS] = [1_500, 500, 2_000].map((ms) => STRETCH * ms)
 const PATIENT = { within: 90_000 }
+/** What a standby for 300 names may read. */
+const MAX_STANDBY_BYTES = { atFirst: 600_000, perSecond: 150_000 }
 
 export interface SlowStore {
   /** Returns the URL of a server. */
@@ -67,6 +70,35 @@ export function testSlowStore({ start, connect, write }: SlowStore): void {
     await relay.setDelay(0)
     await resign()
   })
+
+  for (const responseMs of IS_RELEASE ? [0, RESPONSE_MS] : [0])
+    test(`a standby for 300 names reads little, and it and the leader drain, with a delay of ${responseMs} ms`, async (t) => {
+      const url = await start(t)
+      const names = namesOf(300).map((name) => `standby-${responseMs}/${name}`)
+      const compete = async (nodeName: string) => {
+        const relay = await relayTo(t, url, responseMs)
+        const [store, cluster] = [connect(t, relay.url), await tolerantMember(t, { nodeName })]
+        const terms: Term[] = []
+        const work = async (term: Term) => {
+          terms.push(term)
+          if (!term.signal.aborted) await once(term.signal, 'abort')
+        }
+        for (const name of names) store.lead(name, work, { cluster, ttl: 90_000 }).catch(() => undefined)
+        return { relay, cluster, terms }
+      }
+      const leader = await compete('leader')
+      await eventually('all terms have begun', () => leader.terms.length === names.length, PATIENT)
+      const startedAt = performance.now()
+      const standby = await compete('standby')
+      const hasWaited = hasPassed(IS_RELEASE ? 14_000 : 2_000)
+      await assertTermsLast(leader.terms, () => hasWaited() && standby.relay.responseBytes > 0)
+      const [bytes, seconds] = [standby.relay.responseBytes, (performance.now() - startedAt) / 1_000]
+      t.diagnostic(`${bytes} bytes in ${seconds.toFixed(1)} s`)
+      assert.ok(bytes < MAX_STANDBY_BYTES.atFirst + seconds * MAX_STANDBY_BYTES.perSecond)
+      for (const { cluster } of [standby, leader])
+        assert.equal((await cluster.drain({ deadline: PATIENT.within })).how, 'done')
+      assert.equal(standby.terms.length, 0)
+    })
 
   test('a waiting candidate drains while the store is silent', async (t) => {
     const relay = await relayTo(t, await start(t))
