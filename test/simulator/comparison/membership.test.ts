@@ -22,6 +22,8 @@ const ROWS = [
 ]
 
 testSample(Object.fromEntries(ROWS.map((row) => [`membership/${row}`, 3])), {
-  row: 'membership/one-starved/host-lost',
+  // Without these, a member that has slept learns late of a failure that the others have forgotten.
+  methods: ['onCompared(name, difference) {', '#checksResponses(name) {', 'onResumed(suspendedMs) {'],
+  row: 'membership/calm/sleep',
   figure: 'seconds until right',
 })

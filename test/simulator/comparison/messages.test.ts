@@ -5,6 +5,12 @@ const histories = Object.keys(PROGRAMS).flatMap((program) => [
   [`messages/${program}/pause`, 2],
   [`messages/${program}/restart`, 1],
   [`messages/${program}/pause-drain`, 1],
+  [`messages/${program}/consumer-drain`, 1],
 ])
 
-testSample(Object.fromEntries(histories), { row: 'messages/long-jobs/pause', figure: 'lost messages' })
+testSample(Object.fromEntries(histories), {
+  // Without this, a drain does not wait for its queues.
+  methods: ['async finishSending() {'],
+  row: 'messages/pipeline/pause-drain',
+  figure: 'lost messages',
+})

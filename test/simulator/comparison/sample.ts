@@ -1,18 +1,29 @@
 /** Plays a sample of the simulated rows of `npm run compare`, each as a test. */
 import assert from 'node:assert/strict'
+import { cpSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import { compare, type Row, tableOf } from '../../stress/regressions/compare.ts'
 import { simulatedRows } from '../../stress/regressions/simulated/rows.ts'
-import { releasedFolder, withoutReleased } from '../../support/released.ts'
+import { temporaryFolder } from '../../support/local.ts'
+import { PREVIOUS_RELEASE, releasedFolder, withoutReleased } from '../../support/released.ts'
 import { SEED, scaled } from '../../support/scale.ts'
 import { suiteScope } from '../../support/suite-scope.ts'
 
-/** `histories` has the number for each row. `fault` is a regression of 0.7.0 that the sample must detect. */
-export function testSample(
-  histories: Readonly<Record<string, number>>,
-  fault: { row: string; figure: string },
-): void {
-  describe('beside the previous release', { skip: withoutReleased }, () => {
+/** Not every history shows a damage, so its test ignores the variable SEED. */
+const DAMAGE_SEED = 1
+
+/** A regression that the sample must detect. */
+interface Damage {
+  /** These methods return at once. Each is given as its first line in the bundle of the previous release. */
+  readonly methods: readonly string[]
+  readonly row: string
+  readonly figure: string
+}
+
+/** `histories` has the number for each row. */
+export function testSample(histories: Readonly<Record<string, number>>, damage: Damage): void {
+  describe(`beside ${PREVIOUS_RELEASE}`, { skip: withoutReleased }, () => {
     const rows = simulatedRows(suiteScope())
     const rowOf = (name: string): Row =>
       rows.find((row) => row.name === name) ?? assert.fail(`no row ${name}`)
@@ -24,10 +35,31 @@ export function testSample(
         assert.ok(verdicts.includes('met') && !verdicts.includes('worse'), tableOf(lines))
       })
 
-    test(`0.7.0 fails ${fault.row}`, async () => {
-      const row = { ...rowOf(fault.row), histories: histories[fault.row], maxHistories: 0 }
-      const lines = await compare(row, { seed: SEED, folder: releasedFolder('0.7.0') })
-      assert.equal(lines.find(({ figure }) => figure === fault.figure)?.verdict, 'worse', tableOf(lines))
+    test(`a damaged build fails ${damage.row}`, async (t) => {
+      const row = { ...rowOf(damage.row), histories: histories[damage.row], maxHistories: 0 }
+      const lines = await compare(row, { seed: DAMAGE_SEED, folder: damagedRelease(damage.methods) })
+      t.diagnostic(tableOf(lines))
+      assert.equal(lines.find(({ figure }) => figure === damage.figure)?.verdict, 'worse')
     })
   })
+}
+
+/** Returns the folder of a copy. Unlike the source, a release never changes, so the quotes stay valid. */
+function damagedRelease(methods: readonly string[]): string {
+  const [released, copy] = [releasedFolder(PREVIOUS_RELEASE), temporaryFolder('damaged-')]
+  for (const path of ['package.json', 'lib'])
+    cpSync(join(released, path), join(copy, path), { recursive: true })
+  symlinkSync(join(released, 'node_modules'), join(copy, 'node_modules'), 'junction')
+  const missing = new Set(methods)
+  for (const name of readdirSync(join(copy, 'lib')).filter((file) => file.endsWith('.js'))) {
+    const file = join(copy, 'lib', name)
+    for (const method of methods) {
+      const text = readFileSync(file, 'utf8')
+      if (!text.includes(method)) continue
+      writeFileSync(file, text.replaceAll(method, `${method} return;`))
+      missing.delete(method)
+    }
+  }
+  assert.deepEqual([...missing], [], `${PREVIOUS_RELEASE} has these methods`)
+  return copy
 }

@@ -3,15 +3,11 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { Calls, type Functions, kill, killAtExit } from '../../support/processes/child-process.ts'
-import type { Release } from '../../support/released.ts'
 import type { Scope } from '../../support/servers/programs.ts'
 
-/** The releases with which every row is compared. */
-export const CONTROLS: readonly Release[] = ['0.8.0']
-
 export interface Build {
-  /** Undefined for the build under test. */
-  readonly release?: Release
+  /** True for the previous release, and false for the build under test. */
+  readonly isBaseline: boolean
   /** A checkout with a built `lib/`. Undefined for the build that the name `folkmoot` leads to. */
   readonly folder: string | undefined
 }
@@ -31,12 +27,12 @@ export interface Program<Offered extends Functions> {
 export async function startProgram<Offered extends Functions>(
   scope: Scope,
   module: URL,
-  { release }: Build,
+  { isBaseline }: Build,
 ): Promise<Program<Offered>> {
   const child = fork(module, { execArgv: ['--no-warnings'], serialization: 'advanced' })
   killAtExit(child)
   scope.after(() => kill(child))
-  const calls = new Calls<Offered>(child, release ?? 'this build')
+  const calls = new Calls<Offered>(child, isBaseline ? 'the baseline' : 'this build')
   await calls.ready
   return { child, calls }
 }

@@ -1,5 +1,5 @@
-/** Plays rows of work on a build and on earlier releases, and judges each figure. */
-import { type Release, releasedFolder } from '../../support/released.ts'
+/** Plays rows of work on a build and on the previous release, and judges each figure. */
+import { PREVIOUS_RELEASE, releasedFolder } from '../../support/released.ts'
 import { showTable } from '../../support/report/terminal.ts'
 import { ACCEPTED_DIFFERENCES } from './accepted.ts'
 import type { Build } from './builds.ts'
@@ -17,7 +17,6 @@ export interface HistoryKey {
 export interface Row {
   /** Its first part is the subject, as in `messages/pipeline/pause`. */
   readonly name: string
-  readonly releases: readonly Release[]
   readonly tolerances: Readonly<Record<string, Tolerance>>
   readonly histories: number
   /** While a figure that depends on chance looks worse, the row is played up to this many times. */
@@ -44,16 +43,15 @@ export interface Judged extends Measurement {
 
 export async function compare(row: Row, options: CompareOptions): Promise<Judged[]> {
   const { seed, folder, histories = row.histories, isStrict, log } = options
-  const builds = [
-    { folder },
-    ...row.releases.map((release) => ({ release, folder: releasedFolder(release) })),
+  const builds: Build[] = [
+    { isBaseline: false, folder },
+    { isBaseline: true, folder: releasedFolder(PREVIOUS_RELEASE) },
   ]
   const played: (readonly Figures[])[] = []
   const judge = (): Judged[] =>
     Object.entries(row.tolerances).map(([figure, tolerance]) => {
-      const [build, ...controls] = builds.map((_, i) => played.map((figures) => figures[i][figure]))
-      const releases = new Map(row.releases.map((release, i) => [release, controls[i]]))
-      const measurement = { row: row.name, figure, tolerance, build, releases }
+      const [build, baseline] = builds.map((_, i) => played.map((figures) => figures[i][figure]))
+      const measurement = { row: row.name, figure, tolerance, build, baseline }
       return { ...measurement, verdict: verdictOf(measurement, isStrict ? [] : ACCEPTED_DIFFERENCES) }
     })
   // The number doubles, since a look after each history would give chance many ways to end the row early.
@@ -75,13 +73,12 @@ export async function compare(row: Row, options: CompareOptions): Promise<Judged
 }
 
 export function tableOf(lines: readonly Judged[]): string {
-  const releases = [...new Set(lines.flatMap((line) => [...line.releases.keys()]))].sort()
   const rows = lines.map((line) => ({
     row: line.row,
     figure: line.figure,
     histories: line.build.length,
     'this build': show(line.build),
-    ...Object.fromEntries(releases.map((release) => [release, show(line.releases.get(release) ?? [])])),
+    [PREVIOUS_RELEASE]: show(line.baseline),
     tolerance: line.tolerance.isAbsolute
       ? `at most ${line.tolerance.margin}`
       : `× ${line.tolerance.factor} + ${line.tolerance.margin}`,

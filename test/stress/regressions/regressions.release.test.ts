@@ -1,23 +1,23 @@
 /** The short form of the scenario `regressions`. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { withoutReleased } from '../../support/released.ts'
+import { releasedFolder, withoutReleased } from '../../support/released.ts'
 import { SEED } from '../../support/scale.ts'
 import { playShortForm, tellingLines } from './overload/short-form.ts'
 
 const skip = withoutReleased || (process.platform !== 'linux' && 'only Linux counts the wait for a core')
 
-test('beside the earlier releases', { skip }, async (t) => {
+test('answers every workload that the previous release answers', { skip }, async (t) => {
   const lines = await playShortForm({ seed: SEED, log: (line) => t.diagnostic(line) })
+  assert.deepEqual(
+    lines.filter(({ verdict }) => verdict === 'worse'),
+    [],
+  )
+  assert.notDeepEqual(tellingLines(lines), [], 'a workload was decided')
+})
 
-  await t.test('this build answers every workload that one of them answers', () => {
-    assert.deepEqual(
-      lines.filter(({ verdict }) => verdict === 'worse'),
-      [],
-    )
-  })
-
-  await t.test('the same run detects a regression of 0.6.0 that this build does not have', () => {
-    assert.notDeepEqual(tellingLines(lines), [])
-  })
+test('detects the needless failures of 0.6.0', { skip }, async (t) => {
+  const folder = releasedFolder('0.6.0')
+  const lines = await playShortForm({ seed: SEED, folder, log: (line) => t.diagnostic(line) })
+  assert.ok(lines.some(({ verdict }) => verdict === 'worse'))
 })

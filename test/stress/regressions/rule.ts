@@ -1,15 +1,17 @@
-/** The rule: in no figure is this build worse than the best release by more than the figure's tolerance. */
-import type { Release } from '../../support/released.ts'
+/** The rule: in no figure is this build worse than the baseline by more than the figure's tolerance. */
 
-/** A figure may be `factor` times as bad as that of a release, and `margin` more. */
-export interface Tolerance {
+/** A figure may be `factor` times as bad as that of the baseline, and `margin` more. */
+export interface Limit {
   readonly factor: number
   readonly margin: number
+  /** The margin does not apply where the baseline has the value 0. */
+  readonly keepsZero?: boolean
+}
+
+export interface Tolerance extends Limit {
   readonly isHigherBetter?: true
-  /** For an aim that no release sets: the mean of this build may not exceed the margin. */
+  /** For an aim that the baseline does not set: the mean of this build may not exceed the margin. */
   readonly isAbsolute?: true
-  /** The margin does not apply where a release has the value 0. */
-  readonly keepsZero?: true
   /**
    * For a figure that depends on chance: means are compared, and at least this share of the histories
    * must be worse. Without it, a single history decides.
@@ -22,9 +24,10 @@ export type Series = readonly (number | undefined)[]
 
 export interface AcceptedDifference {
   readonly rows: RegExp
-  readonly figures: readonly string[]
-  /** The release that may be better. The build must still match the others. */
-  readonly than: Release
+  readonly figure: string
+  /** Replaces the factor and the margin of the figure's tolerance, and `keepsZero` if it names that. */
+  readonly limit: Limit
+  /** An example, as this build / the baseline. */
   readonly measured: string
   readonly reason: string
 }
@@ -34,28 +37,26 @@ export interface Measurement {
   readonly figure: string
   readonly tolerance: Tolerance
   readonly build: Series
-  readonly releases: ReadonlyMap<Release, Series>
+  readonly baseline: Series
 }
 
 export type Verdict = 'met' | 'accepted' | 'worse' | 'undecided'
 
 export function verdictOf(measurement: Measurement, accepted: readonly AcceptedDifference[]): Verdict {
-  const { row, figure, tolerance, build, releases } = measurement
+  const { row, figure, tolerance, build, baseline } = measurement
   if (tolerance.isAbsolute) {
     const mean = meanOf(build)
     if (Number.isNaN(mean)) return 'undecided'
     return mean <= tolerance.margin ? 'met' : 'worse'
   }
-  const compared = [...releases]
-    .map(([release, series]) => ({ release, pairs: pairsOf(build, series) }))
-    .filter(({ pairs }) => pairs.length > 0)
-  if (compared.length === 0) return 'undecided'
-  const better = compared.filter(({ pairs }) => isWorse(pairs, tolerance))
-  if (better.length === 0) return 'met'
-  if (isWorse(pairsOf(build, worstOf(measurement)), tolerance)) return 'worse'
-  const isAccepted = (release: Release): boolean =>
-    accepted.some(({ rows, figures, than }) => than === release && rows.test(row) && figures.includes(figure))
-  return better.every(({ release }) => isAccepted(release)) ? 'accepted' : 'worse'
+  const pairs = pairsOf(build, baseline)
+  if (pairs.length === 0) return 'undecided'
+  if (!isWorse(pairs, tolerance)) return 'met'
+  const isAccepted = accepted.some(
+    (entry) =>
+      entry.rows.test(row) && entry.figure === figure && !isWorse(pairs, { ...tolerance, ...entry.limit }),
+  )
+  return isAccepted ? 'accepted' : 'worse'
 }
 
 export function meanOf(series: Series): number {
@@ -63,28 +64,19 @@ export function meanOf(series: Series): number {
   return values.reduce((sum, value) => sum + value, 0) / values.length
 }
 
-/** The worst value of any release, in each history. No accepted difference goes beyond it. */
-function worstOf({ tolerance, build, releases }: Measurement): Series {
-  return build.map((_, i) => {
-    const values = [...releases.values()].map((series) => series[i])
-    if (!values.every((value) => value !== undefined)) return undefined
-    return tolerance.isHigherBetter ? Math.min(...values) : Math.max(...values)
-  })
-}
+type Pair = readonly [build: number, baseline: number]
 
-type Pair = readonly [build: number, release: number]
-
-function pairsOf(build: Series, release: Series): Pair[] {
+function pairsOf(build: Series, baseline: Series): Pair[] {
   return build.flatMap((value, i): Pair[] => {
-    const control = release[i]
-    return value === undefined || control === undefined ? [] : [[value, control]]
+    const other = baseline[i]
+    return value === undefined || other === undefined ? [] : [[value, other]]
   })
 }
 
 function isWorse(pairs: readonly Pair[], tolerance: Tolerance): boolean {
   const { factor, margin, isHigherBetter, keepsZero, minShare } = tolerance
   // In each of these, a higher first value speaks against the build.
-  const ordered = isHigherBetter ? pairs.map(([build, release]): Pair => [release, build]) : pairs
+  const ordered = isHigherBetter ? pairs.map(([build, baseline]): Pair => [baseline, build]) : pairs
   const exceeds = ([high, low]: Pair): boolean => high > factor * low + (keepsZero && low === 0 ? 0 : margin)
   if (minShare === undefined) return ordered.some(exceeds)
   const worse = ordered.filter(([high, low]) => high > low)

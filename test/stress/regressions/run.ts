@@ -1,4 +1,4 @@
-/** `npm run compare`: the same work on this build and on earlier releases. */
+/** `npm run compare`: the same work on this build and on the previous release. */
 import { randomInt } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
@@ -9,13 +9,12 @@ import { compare, type Judged, type Row, tableOf } from './compare.ts'
 import { overloadRows } from './overload/rows.ts'
 import type { Verdict } from './rule.ts'
 import { simulatedRows } from './simulated/rows.ts'
-import { storeRows } from './stores/rows.ts'
 
 const usage = new Usage(`Usage: npm run compare -- [FLAGS]
 
-Plays the same work on this build and on earlier releases, and prints one table.
-The subjects "messages" and "membership" run in virtual time. The subjects "stores" and "overload"
-need an idle Linux machine with the servers that .ci/run installs.
+Plays the same work on this build and on the previous release, and prints one table.
+The subjects "messages" and "membership" run in virtual time. The subject "overload"
+needs an idle Linux machine with the servers that .ci/run installs.
 
   --list            prints the names of the rows
   --only PATTERN    plays the rows that match this regular expression, such as ^messages
@@ -67,9 +66,7 @@ async function compareAll(rows: readonly Row[]): Promise<void> {
 }
 
 await inScope(async (scope) => {
-  const rows = [...simulatedRows(scope), ...storeRows(), ...overloadRows(scope)].filter(({ name }) =>
-    pattern.test(name),
-  )
+  const rows = [...simulatedRows(scope), ...overloadRows(scope)].filter(({ name }) => pattern.test(name))
   if (rows.length === 0) usage.fail(`no row matches ${flags.only}`)
   if (flags.list) for (const { name } of rows) console.log(name)
   else await compareAll(rows)

@@ -1,4 +1,4 @@
-/** The same workloads with this build and with earlier releases. */
+/** The same workloads with this build and with the previous release. */
 import { during } from '../../support/overload/loops.ts'
 import type { Scenario, StressPool } from '../pool.ts'
 import { show } from '../regressions/compare.ts'
@@ -6,9 +6,9 @@ import { playShortForm, tellingLines } from '../regressions/overload/short-form.
 
 export const regressions: Scenario = {
   name: 'regressions',
-  title: 'Workloads that earlier releases answer',
+  title: 'Workloads that the previous release answers',
   about:
-    "A part of `npm run compare`. This build and three releases play the same bursts and steady rates, with and without the responder's own HTTP traffic and periodic work. If a release answers a whole workload in time, this build must too. `--package` selects the build.",
+    "A part of `npm run compare`. This build and the previous release play the same bursts and steady rates, with and without the responder's own HTTP traffic and periodic work. If that release answers a whole workload in time, this build must too. `--package` selects the build.",
   machines: 0,
   needsFirewall: false,
   duration: 180_000,
@@ -23,7 +23,7 @@ async function play({ build, seed, duration, record, log }: StressPool): Promise
       record.check(row, `${show(failures)} ${figure}`, verdict === 'worse' ? 'not met' : 'met')
   const { length } = tellingLines(lines)
   record.check(
-    'the run detects a regression of 0.6.0 that this build does not have',
+    'the previous release answers a whole workload, and so sets a bound',
     `in ${length} of ${lines.length} workloads`,
     length > 0 ? 'met' : 'not met',
   )

@@ -1,4 +1,4 @@
-/** The responder or the caller of one build. It judges nothing, and needs only the public API of 0.5.0. */
+/** The responder or the caller of one build. It judges nothing, and needs only the public API. */
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'

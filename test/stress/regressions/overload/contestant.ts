@@ -27,14 +27,12 @@ export interface Result extends Outcome {
 
 export class Contestant {
   readonly #library: string
-  readonly #isRelease: boolean
   readonly #responder: Program<Controls>
   readonly #caller: Program<Controls>
   #stopBrowsing = (): void => undefined
 
   private constructor(build: Build, [responder, caller]: readonly Program<Controls>[]) {
     this.#library = specifierOf(build, 'index')
-    this.#isRelease = build.release !== undefined
     this.#responder = responder
     this.#caller = caller
   }
@@ -46,22 +44,14 @@ export class Contestant {
     return contestant
   }
 
-  /**
-   * Starts new members, which have learned nothing from earlier workloads, and the responder's own work.
-   * A release ignores `concurrency`.
-   */
+  /** Starts new members, which have learned nothing from earlier workloads, and the responder's own work. */
   async prepare(key: HistoryKey, addresses: Addresses, concurrency: number | undefined): Promise<void> {
     const [port] = await Promise.all([
       this.#responder.calls.call('start', this.#library, { ...OPTIONS, nodeName: 'responder' }),
       this.#caller.calls.call('start', this.#library, { ...OPTIONS, nodeName: 'caller' }),
     ])
     await this.#caller.calls.call('connect', port)
-    const httpPort = await this.#responder.calls.call(
-      'serve',
-      key,
-      addresses,
-      this.#isRelease ? undefined : concurrency,
-    )
+    const httpPort = await this.#responder.calls.call('serve', key, addresses, concurrency)
     const { http } = workloadOf(key)
     if (http !== undefined) await this.#browse(httpPort, http)
   }

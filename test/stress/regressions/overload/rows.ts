@@ -1,10 +1,10 @@
-/** The subject `overload`. All builds play a workload at the same time, so they meet the same load on the machine. */
+/** The subject `overload`. Both builds play a workload at the same time, so they meet the same load on the machine. */
 import { inspect } from 'node:util'
 import { startBroker } from '../../../support/processes/brokers.ts'
 import { kill } from '../../../support/processes/child-process.ts'
 import { PostgresServer } from '../../../support/servers/postgres-server.ts'
 import type { Scope } from '../../../support/servers/programs.ts'
-import { type Build, CONTROLS, inScope } from '../builds.ts'
+import { type Build, inScope } from '../builds.ts'
 import type { Figures, HistoryKey, Row } from '../compare.ts'
 import { serveQueries } from './backend.ts'
 import { Contestant, type Result } from './contestant.ts'
@@ -33,16 +33,16 @@ const CONCURRENCY_TOLERANCES = {
   'answers in time': TOLERANCES['answers in time'],
   'longest turn in ms': { factor: 0, margin: MAX_HARMLESS_TURN_MS, isAbsolute: true },
 } as const
-/** Failed requests of a workload that another build answers completely. */
+/** Failed requests of a workload that the other build answers completely. */
 export const NEEDLESS_FAILURES = 'needless failures'
 
 export function overloadRows(scope: Scope): Row[] {
-  const contestants = new Map<Build['release'], Contestant>()
+  const contestants = new Map<Build['isBaseline'], Contestant>()
   const contestantOf = async (build: Build): Promise<Contestant> => {
-    const known = contestants.get(build.release)
+    const known = contestants.get(build.isBaseline)
     if (known !== undefined) return known
     const contestant = await Contestant.start(scope, build)
-    contestants.set(build.release, contestant)
+    contestants.set(build.isBaseline, contestant)
     await playTogether([contestant], { row: 'warm-up', seed: 0, index: 0 })
     return contestant
   }
@@ -65,11 +65,9 @@ export function overloadRows(scope: Scope): Row[] {
       figures: results.map((result) => figuresOf(result, results, timeoutOf(workload))),
     }
   }
-  const excessive = { histories: 1, maxHistories: 4, releases: CONTROLS, tolerances: TOLERANCES, play }
+  const excessive = { histories: 1, maxHistories: 4, tolerances: TOLERANCES, play }
   const fitting: Omit<Row, 'name'> = {
     ...excessive,
-    // 0.5.0 has no pacing, so it shows what can be answered.
-    releases: ['0.5.0', '0.6.0', ...CONTROLS],
     tolerances: { [NEEDLESS_FAILURES]: { factor: 1.25, margin: 10, keepsZero: true }, ...TOLERANCES },
   }
   const rowOf = (name: string, kind: Omit<Row, 'name'>): Row => ({

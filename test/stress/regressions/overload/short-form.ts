@@ -1,4 +1,4 @@
-/** The part of the subject `overload` that a busy machine can decide, for CI and the scenario `regressions`. */
+/** The part of the subject `overload` that a busy machine can decide, for the release run and the scenario `regressions`. */
 import { inScope } from '../builds.ts'
 import { type CompareOptions, compare, type Judged, type Row } from '../compare.ts'
 import { NEEDLESS_FAILURES, overloadRows } from './rows.ts'
@@ -19,7 +19,7 @@ export function playShortForm(options: CompareOptions, goesOn = (): boolean => f
   })
 }
 
-/** The workloads that 0.6.0 loses and this build meets. A run without one has shown nothing. */
+/** The workloads that the baseline answers completely. A run without one has shown nothing. */
 export function tellingLines(lines: readonly Judged[]): Judged[] {
-  return lines.filter(({ verdict, releases }) => verdict === 'met' && releases.get('0.6.0')?.some(Boolean))
+  return lines.filter(({ verdict, baseline }) => verdict !== 'undecided' && baseline.includes(0))
 }

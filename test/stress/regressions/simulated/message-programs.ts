@@ -33,9 +33,35 @@ export function drawSizes(draws: Draws): Sizes {
   return { count: Math.max(6, Math.round(Math.min(...limits))), bytes, handlerMs, concurrency, gapMs }
 }
 
+/** More of these fit into a queue than the consumer can handle during a drain. */
+function drawSmallSizes(draws: Draws): Sizes {
+  const concurrency = draws.pick(1, 1, 4)
+  return {
+    count: draws.magnitude([3_000, 12_000]),
+    bytes: draws.magnitude([100, 1_000]),
+    handlerMs: concurrency * draws.magnitude([1, 30]),
+    concurrency,
+    gapMs: 0,
+  }
+}
+
+/** A loop takes one message at a time, and these fit into the buffer of its iterator. */
+function drawLoopSizes(draws: Draws): Sizes {
+  const handlerMs = draws.magnitude([1, 200])
+  return {
+    count: draws.magnitude([100, MAX_MESSAGES]),
+    bytes: draws.magnitude([100, 10_000]),
+    handlerMs,
+    concurrency: 1,
+    gapMs: Math.round(draws.pick(0, 0, 0.5, 1.2) * handlerMs),
+  }
+}
+
 export function sleep(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms))
 }
+
+type Handler = (depth: number) => unknown
 
 /** The calls that the programs share. It numbers their messages, and records which were handled. */
 export class Work {
@@ -66,18 +92,27 @@ export class Work {
     await cluster.publish(topic, payload)
   }
 
-  subscribe(cluster: Cluster, topic: string, concurrency: number, handler: (depth: number) => unknown): void {
-    const handle = async ({ payload }: { payload: Uint8Array }): Promise<void> => {
-      const id = new DataView(payload.buffer, payload.byteOffset).getUint32(0)
-      await handler(payload[4])
-      // A duplicate makes the number negative, so the message stays pending.
-      const left = (this.pending.get(id) ?? 0) - 1
-      if (left === 0) this.pending.delete(id)
-      else this.pending.set(id, left)
-      this.handled++
-      this.lastHandledAt = Date.now()
+  subscribe(cluster: Cluster, topic: string, concurrency: number, handler: Handler): void {
+    cluster.subscribe(topic, ({ payload }) => this.#handle(payload, handler), { concurrency })
+  }
+
+  /** Starts a `for await` loop. An error ends it, and its other messages stay pending. */
+  iterate(cluster: Cluster, topic: string, handler: Handler): void {
+    const loop = async (): Promise<void> => {
+      for await (const { payload } of cluster.messages(topic)) await this.#handle(payload, handler)
     }
-    cluster.subscribe(topic, handle, { concurrency })
+    loop().catch(() => undefined)
+  }
+
+  async #handle(payload: Uint8Array, handler: Handler): Promise<void> {
+    const id = new DataView(payload.buffer, payload.byteOffset).getUint32(0)
+    await handler(payload[4])
+    // A duplicate makes the number negative, so the message stays pending.
+    const left = (this.pending.get(id) ?? 0) - 1
+    if (left === 0) this.pending.delete(id)
+    else this.pending.set(id, left)
+    this.handled++
+    this.lastHandledAt = Date.now()
   }
 
   async store(): Promise<void> {
@@ -108,9 +143,11 @@ export class Work {
 export interface MessageProgram {
   /** The sizes of the first history, which are the same with every seed. */
   readonly typical: Sizes
+  /** The sizes of the other histories. The default is `drawSizes`. */
+  readonly draw?: (draws: Draws) => Sizes
   /** For a program that a drain does not stop: how many messages it has if none is lost. */
   readonly totalMessages?: (sizes: Sizes) => number
-  /** The code of each member. The last one pauses and restarts, and the one before it drains. */
+  /** The code of each member. The last one is the consumer, and the one before it is the publisher that drains. */
   readonly members: readonly ((cluster: Cluster, work: Work) => void)[]
 }
 
@@ -214,6 +251,29 @@ export const PROGRAMS: Readonly<Record<string, MessageProgram>> = {
         work.subscribe(cluster, 'archive', JOBS - 1, () => sleep(40_000))
         work.consume(cluster, 'rows')
       },
+    ],
+  },
+  /** A script publishes thousands of small jobs to a worker. */
+  'small-messages': {
+    typical: { count: 9_000, bytes: 200, handlerMs: 20, concurrency: 1, gapMs: 0 },
+    draw: drawSmallSizes,
+    members: [
+      (cluster, work) => work.produce(work.sizes.count, () => work.publish(cluster, 'jobs')),
+      (cluster, work) => work.consume(cluster, 'jobs'),
+    ],
+  },
+  /** One loop forwards messages, and another stores them. */
+  'for-await': {
+    typical: { count: 500, bytes: 200, handlerMs: 20, concurrency: 1, gapMs: 0 },
+    draw: drawLoopSizes,
+    members: [
+      (cluster, work) => work.produce(work.sizes.count, () => work.publish(cluster, 'raw')),
+      (cluster, work) =>
+        work.iterate(cluster, 'raw', async () => {
+          await sleep(work.sizes.handlerMs / 2)
+          await work.publish(cluster, 'rows')
+        }),
+      (cluster, work) => work.iterate(cluster, 'rows', () => work.store()),
     ],
   },
 }

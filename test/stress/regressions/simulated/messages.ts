@@ -40,9 +40,10 @@ async function restart(history: History): Promise<void> {
   history.firstSafeId = work.sent
 }
 
-async function drain(history: History): Promise<void> {
+/** Drains and ends the member at this position, counted from the end. */
+async function drain(history: History, position: number): Promise<void> {
   const { sim, work, workMs } = history
-  const node = sim.nodes[sim.nodes.length - 2]
+  const node = sim.nodes[sim.nodes.length - position]
   await sim.advance(workMs / 3)
   work.isStopped = true
   const startedAt = sim.now
@@ -52,12 +53,17 @@ async function drain(history: History): Promise<void> {
   node.kill()
 }
 
+const drainPublisher = (history: History): Promise<void> => drain(history, 2)
+const drainConsumer = (history: History): Promise<void> => drain(history, 1)
+
 export const DISTURBANCES: Readonly<Record<string, readonly ((history: History) => Promise<void>)[]>> = {
   calm: [],
   pause: [pause],
   restart: [restart],
-  drain: [drain],
-  'pause-drain': [pause, drain],
+  drain: [drainPublisher],
+  'pause-drain': [pause, drainPublisher],
+  'consumer-drain': [drainConsumer],
+  'pause-consumer-drain': [pause, drainConsumer],
 }
 
 export async function playMessages(
@@ -65,9 +71,9 @@ export async function playMessages(
   { row, seed, index }: HistoryKey,
 ): Promise<Played> {
   const [, program, disturbance] = row.split('/')
-  const { typical, members, totalMessages } = PROGRAMS[program]
+  const { typical, draw = drawSizes, members, totalMessages } = PROGRAMS[program]
   const draws = new Draws(row, seed, index)
-  const sizes = index === 0 ? typical : drawSizes(draws)
+  const sizes = index === 0 ? typical : draw(draws)
   const pauseMs = index === 0 ? 3_000 : draws.magnitude([500, 60_000])
   const work = new Work(sizes)
   const running = new Map<SimulatedProcess, Cluster>()

@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from '
 import { join } from 'node:path'
 import { cacheDirectory } from '../../../support/cache.ts'
 import type { Scope } from '../../../support/servers/programs.ts'
-import { type Build, CONTROLS, type Program, specifierOf, startProgram } from '../builds.ts'
+import { type Build, type Program, specifierOf, startProgram } from '../builds.ts'
 import type { HistoryKey, Row } from '../compare.ts'
 import { CONDITIONS, INCIDENTS } from './membership.ts'
 import { PROGRAMS } from './message-programs.ts'
@@ -27,7 +27,7 @@ function messageTolerances(name: string): Row['tolerances'] {
     }
   if (name.endsWith('restart'))
     return {
-      // The queue of a cycle shows only how far it had got at the kill: a deadlocked release has the shortest.
+      // The queue of a cycle shows only how far it had got at the kill: a deadlocked build has the shortest.
       ...(name.startsWith('cycle/') ? { 'lost messages': always['lost messages'] } : always),
       'lost in the kill': { factor: 1.5, margin: 10, minShare: 0.5 },
       'handled messages': { factor: 1.25, margin: 10, isHigherBetter: true, minShare: 0.5 },
@@ -50,7 +50,7 @@ const MEMBERSHIP = {
   },
 } as const
 
-/** The modules that determine the figures of a release, by subject. */
+/** The modules that determine the figures of the baseline, by subject. */
 const WORK_MODULES: Readonly<Record<string, readonly string[]>> = {
   messages: ['messages', 'message-programs'],
   membership: ['membership', 'fleet'],
@@ -81,16 +81,16 @@ export function simulatedRows(scope: Scope): Row[] {
       maxHistories: 24,
     })),
     ...cross(CONDITIONS, INCIDENTS).map((name) => ({ name: `membership/${name}`, ...MEMBERSHIP })),
-  ].map((row) => ({ ...row, releases: CONTROLS, play }))
+  ].map((row) => ({ ...row, play }))
 }
 
-/** A release never changes, so its figures are kept for as long as the work stays the same. */
+/** The baseline never changes, so its figures are kept for as long as the work stays the same. */
 async function cached(
   build: Build,
   key: HistoryKey,
   simulate: (build: Build, key: HistoryKey) => Promise<Played>,
 ): Promise<Played> {
-  if (build.release === undefined) return await simulate(build, key)
+  if (!build.isBaseline) return await simulate(build, key)
   const hash = createHash('sha256').update(JSON.stringify([build, key, process.version]))
   for (const name of [...WORK_MODULES[key.row.split('/')[0]], ...COMMON_MODULES])
     hash.update(readFileSync(join(import.meta.dirname, `${name}.js`)))
