@@ -67,8 +67,8 @@ async function startMember(nodeName, options) {
  * @param {Cluster} cluster
  * @param {string} key
  */
-async function askOwner(cluster, key) {
-  const reply = await cluster.request(cluster.owner(key, { tags }), 'owner', key)
+async function showOwner(cluster, key) {
+  const reply = await cluster.requestOwner(key, 'owner', key, { tags })
   print(cluster.localMember().name, `request       ${reply.text()}`)
 }
 
@@ -100,12 +100,12 @@ async function showThreeMembers() {
   if (!ending.signal.aborted) await bert.userEvent('greeting', 'hello')
   await pause(1000)
   if (!ending.signal.aborted) {
-    await askOwner(anna, KEY)
+    await showOwner(anna, KEY)
     await pause(1000)
     print('', 'cleo ends without a leave, as in a crash')
     await cleo.shutdown()
     await Promise.race([anna.waitFor({ tags, status: 'failed' }, 1), pause(60_000)])
-    if (!ending.signal.aborted) await askOwner(anna, KEY)
+    if (!ending.signal.aborted) await showOwner(anna, KEY)
     await pause(1000)
     print('', 'cleo starts again')
     cleo = await startMember('cleo', { ...local, seeds })

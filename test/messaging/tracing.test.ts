@@ -350,3 +350,17 @@ test('puts the subject into an attribute, and not into span names', async (t) =>
     ['publish orders', 'eu.42'],
   ])
 })
+
+test('each attempt of requestOwner() is a span below that of its caller', async (t) => {
+  const [one, two] = await localPair(t)
+  traced(t)
+  const reply = inSpan('route', () => one.requestOwner('key', 'user', '', { ...PATIENT, name: 'two' }))
+  await spans(1)
+  two.subscribe('user', () => 'Ada')
+  assert.equal((await reply).text(), 'Ada')
+  const all = await paths(4)
+  const [attempt, handler] = [all[1], all.at(-1) ?? '']
+  assert.match(attempt, /^route > CLIENT [^>]*$/)
+  assert.match(handler, /^route > CLIENT .* > SERVER /)
+  assert.deepEqual(all, ['route', ...Array(all.length - 2).fill(attempt), handler])
+})

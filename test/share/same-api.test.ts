@@ -257,6 +257,14 @@ const API: Record<ApiName, Row> = {
     },
     expected: 'x',
   },
+  requestOwner: {
+    play: async ({ cluster, peer }) => {
+      peer.subscribe('owned', ({ payload }) => payload)
+      const options = { name: 'peer', timeout: QUERY_TIMEOUT_MS }
+      return (await cluster.requestOwner('key', 'owned', 'x', options)).text()
+    },
+    expected: 'x',
+  },
   subscribers: {
     play: async ({ cluster, peer }) => {
       for (const one of [cluster, peer]) await one.subscribe('listed', () => String(one.processId)).ready

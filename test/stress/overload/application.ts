@@ -1,10 +1,7 @@
 /** One process of the overload scenarios. It uses only the public API, and judges nothing. */
-import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
-import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
-import { compileFunction } from 'node:vm'
+import { tracingChannel } from 'node:diagnostics_channel'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import type * as Folkmoot from 'folkmoot'
-import { checkout } from '../../support/checkout.ts'
 import { ConnectionPool } from '../../support/overload/connection-pool.ts'
 import { serveHealth } from '../../support/overload/health-check.ts'
 import { closedLoop, openLoop } from '../../support/overload/loops.ts'
@@ -55,13 +52,13 @@ function handlerOf({ work }: Service): Folkmoot.MessageHandler {
   }
 }
 
-/** The function `get` of the guide, with this in place of its cluster. */
-function retryLoopOfGuide(target: object): (key: string) => Promise<unknown> {
-  const guide = readFileSync(join(checkout, 'docs', 'guide', 'messaging.md'), 'utf8')
-  const block = guide.split('```').find((part) => part.includes('async function get(key)'))
-  if (block === undefined) throw new Error('the guide has no retry loop')
-  const body = `${block.replace(/^(js|import) .*$/gm, '')}\nreturn get`
-  return compileFunction(body, ['cluster', 'sleep', 'RequestFailed'])(target, sleep, folkmoot.RequestFailed)
+/** The calls of `requestOwner()` by their payloads, which the trace of each attempt names. */
+const ownerCalls = new WeakMap<object, Call>()
+const tracedRequests = tracingChannel('folkmoot:request').start
+
+function countAttempt(trace: unknown): void {
+  const call = ownerCalls.get(Object(trace).payload)
+  if (call !== undefined) call.attempts++
 }
 
 /** Returns a function that makes one call, and adds it to `calls`. */
@@ -70,33 +67,31 @@ function callerOf(
   calls: Call[],
 ): () => Promise<void> {
   const payload = Buffer.alloc(bytes)
-  const open = new Map<string, Call>()
-  const request = (target: string | Folkmoot.Member | undefined, _: string, number: string) => {
-    const call = open.get(number)
-    if (call !== undefined) call.attempts++
-    payload.writeUint32BE(Number(number))
-    payload[COST_OFFSET] = costsMs[Number(number) % costsMs.length]
-    return cluster.request(target, topic, payload, { timeout: timeoutMs })
-  }
-  const get =
-    to === 'owners'
-      ? retryLoopOfGuide({ owner: (key: string) => cluster.owner(key, RESPONDERS), request })
-      : (number: string) => request(to, topic, number)
   const { name } = cluster.localMember()
+  const send = (call: Call, number: number) => {
+    payload.writeUint32BE(number)
+    payload[COST_OFFSET] = costsMs[number % costsMs.length]
+    if (to !== 'owners') {
+      call.attempts = 1
+      return cluster.request(to, topic, payload, { timeout: timeoutMs })
+    }
+    const view = payload.subarray()
+    ownerCalls.set(view, call)
+    return cluster.requestOwner(String(number), topic, view, { ...RESPONDERS, timeout: timeoutMs })
+  }
+  if (to === 'owners' && !tracedRequests.hasSubscribers) tracedRequests.subscribe(countAttempt)
   return async () => {
-    const number = String(sent++)
+    const number = sent++
     const id = `${name} ${number}`
     const call: Call = { id, attempts: 0, sentAt: wallClock(), outcome: 'answered', mayHaveRun: true }
     calls.push(call)
-    open.set(number, call)
     try {
-      await get(number)
+      await send(call, number)
     } catch (error) {
       if (!(error instanceof folkmoot.RequestFailed)) throw error
       call.outcome = error.reason
       call.mayHaveRun = error.mayHaveRun
     }
-    open.delete(number)
   }
 }
 

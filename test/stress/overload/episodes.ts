@@ -121,7 +121,7 @@ const mixedCosts: Episode = async (processes, seconds) => {
   ]
 }
 
-/** The callers use the retry loop of the guide, and one of two overloaded responders drains. */
+/** The callers use `requestOwner()`, and one of two overloaded responders drains. */
 const drain: Episode = async (processes, seconds) => {
   const [stays, drains, caller] = await processes.start({ 'responder-1': {}, 'responder-2': {}, caller: {} })
   for (const responder of [stays, drains]) await servePool(responder)

@@ -12,7 +12,7 @@ export interface Service {
 }
 
 export interface Traffic {
-  /** A member, or `owners` for the retry loop of the guide. */
+  /** A member, or `owners` for `requestOwner()`. */
   to: string
   topic: string
   pace: { perSecond: number } | { inFlight: number } | { burst: number }

@@ -117,9 +117,9 @@ export function notStarved(
 export function noRetryStorm(calls: readonly Call[]): Finding {
   const perCall = calls.reduce((sum, { attempts }) => sum + attempts, 0) / calls.length
   return {
-    rule: 'the retry loop of the guide adds no load',
+    rule: 'requestOwner() adds no load',
     measured: `${perCall.toFixed(2)} attempts for each of ${calls.length} calls`,
-    isMet: perCall <= MAX_ATTEMPTS_PER_CALL,
+    isMet: perCall >= 1 && perCall <= MAX_ATTEMPTS_PER_CALL,
   }
 }
 

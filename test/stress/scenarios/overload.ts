@@ -16,7 +16,7 @@ export const overload: Scenario = {
   name: 'overload',
   title: 'Requests above the capacity',
   about:
-    'Callers send up to ten times what a responder can handle: with mixed costs, during a drain, with the retry loop of the guide, and with 0.5.0 on either side. Goodput and health checks are timed, so it needs two idle cores. `--package` selects the build.',
+    'Callers send up to ten times what a responder can handle: with mixed costs, during a drain, with requestOwner(), and with 0.5.0 on either side. Goodput and health checks are timed, so it needs two idle cores. `--package` selects the build.',
   machines: 0,
   needsFirewall: false,
   duration: 70_000,
