@@ -31,7 +31,7 @@ export function hang(): Promise<never> {
 }
 
 /** Appends a line to a file, as soon as the file `gate` exists. */
-export async function append({ payload }: HandledMessage): Promise<void> {
+export async function append({ payload }: HandledEvent | HandledMessage): Promise<void> {
   const [file, gate, line] = JSON.parse(Buffer.from(payload).toString())
   while (!existsSync(gate)) await sleep(10)
   appendFileSync(file, `${line}\n`)

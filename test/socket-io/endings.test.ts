@@ -55,3 +55,19 @@ test('releases the callbacks of unanswered acknowledgements on every server', as
   for (const respond of await Promise.all(asked)) respond()
   assert.equal((await patient).length, 2)
 })
+
+for (const call of ['drain', 'leave', 'shutdown'] as const)
+  test(`${call === 'shutdown' ? 'reports' : 'delivers'} a burst that waits for room at a ${call}`, async (t) => {
+    const deployment = new Deployment(t)
+    // The adapter then holds back what exceeds 2 MiB.
+    const member = { messagingMemoryLimit: 32 * 2 ** 20 }
+    const [ending, other] = [await deployment.server({}, 'current', member), await deployment.server()]
+    const ann = await other.client('ann')
+    for (let i = 0; i < 100; i++) ending.io.emit('news', 'x'.repeat(100_000))
+    ending.io.emit('news', 'end')
+    await ending.cluster[call]()
+    await ending.cluster.shutdown()
+    const isReported = deployment.warnings.some((text) => /discarded broadcasts of Socket.IO/.test(text))
+    assert.equal(isReported, call === 'shutdown')
+    if (!isReported) assert.equal((await ann.received()).length, 100)
+  })

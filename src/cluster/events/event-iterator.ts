@@ -15,7 +15,7 @@ import { InvalidArgument, SubscriptionOverflow } from '../../errors/errors.ts'
 import { isMemberEventType } from '../../mail/event-records.ts'
 import type { Member } from '../../mail/member.ts'
 import { assertKnownOptions } from '../../options/validation.ts'
-import { AsyncQueue } from '../../util/async-queue.ts'
+import { AsyncQueue, type MessageReader } from '../../util/async-queue.ts'
 import { messageOf } from '../../util/error-text.ts'
 import type { ClusterEvent, ClusterEventType, MemberEvent } from '../event-types.ts'
 import { type DeliveredRecord, memberIn } from '../members/delivered-members.ts'
@@ -94,8 +94,9 @@ export interface IteratorContext {
   ended(): void
 }
 
-export class EventIterator extends AsyncQueue<ClusterEvent, BufferedEvent> {
+export class EventIterator extends AsyncQueue<ClusterEvent, BufferedEvent> implements MessageReader {
   readonly policy: DeliveryPolicy
+  hasDiscarded = false
   readonly #types: ReadonlySet<ClusterEventType> | undefined
   readonly #context: IteratorContext
   /** The event that is read before all others, and never dropped. */
@@ -120,6 +121,17 @@ export class EventIterator extends AsyncQueue<ClusterEvent, BufferedEvent> {
   /** Whether it must get every event. */
   get isLossless(): boolean {
     return this.policy === 'lossless' && !this.#hasOverflowed && !this.isClosed
+  }
+
+  /** Only user events count. A drain waits for queries by their deadlines, and causes member events itself. */
+  get unread(): number {
+    let count = 0
+    for (const { event } of this.buffer) if (event.type === 'user-event') count += 1
+    return count
+  }
+
+  get isHandling(): boolean {
+    return this.current?.type === 'user-event'
   }
 
   wants(type: ClusterEventType): boolean {
@@ -189,6 +201,7 @@ export class EventIterator extends AsyncQueue<ClusterEvent, BufferedEvent> {
   }
 
   protected override clear(): void {
+    this.hasDiscarded ||= this.unread > 0
     super.clear()
     this.#first = undefined
     this.#folded.clear()

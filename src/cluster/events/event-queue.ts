@@ -58,6 +58,8 @@ export class EventQueue {
   #restart: EventDelivery | undefined
   #isRunning = false
   #isOpen = false
+  /** Whether the last turn has ended before the queue was empty. */
+  #isBehind = false
   /**
    * Position in the first delivery: index in its runs, records read of this run, and
    * offset of the next record.
@@ -82,6 +84,11 @@ export class EventQueue {
     this.#eventLoop = eventLoop
     this.#deliveredMembers = deliveredMembers
     this.#handled = handled
+  }
+
+  /** Whether user events or queries are queued. */
+  get hasOtherEvents(): boolean {
+    return this.#deliveries.some((delivery) => otherEventsIn(delivery) > 0)
   }
 
   /**
@@ -125,10 +132,17 @@ export class EventQueue {
     this.add(this.#restart)
   }
 
-  /** Drops all queued events. */
-  close(): void {
-    this.#deliveries.length = 0
+  /**
+   * Drops all queued events. Returns whether a user event was waiting behind slow listeners. One that
+   * has only waited for its turn is like one that arrives just after the close.
+   */
+  close(): boolean {
+    const [first, ...later] = this.#deliveries.splice(0)
     this.#isOpen = false
+    if (!this.#isBehind || first === undefined) return false
+    for (let record = this.#next(first); record !== undefined; record = this.#next(first))
+      if (!record.isMember) return true
+    return later.some((delivery) => otherEventsIn(delivery) > 0)
   }
 
   #schedule(): void {
@@ -137,6 +151,7 @@ export class EventQueue {
     this.#eventLoop.defer(() => {
       this.#isRunning = false
       this.#emitSome()
+      this.#isBehind = this.#deliveries.length > 0
       this.#schedule()
     })
   }

@@ -99,6 +99,7 @@ interface HandlerCall {
 }
 
 class Handler {
+  readonly name: string
   readonly #threads: HandlerThreads
   readonly #settings: HandlerSettings
   readonly #mainThread: HandlerContext['mainThread']
@@ -108,6 +109,7 @@ class Handler {
   #isStopped = false
 
   constructor(kind: HandledKind, name: string, settings: HandlerSettings, context: HandlerContext) {
+    this.name = name
     this.#settings = settings
     this.#mainThread = context.mainThread
     this.#report = (input, reason, error) => {
@@ -119,6 +121,16 @@ class Handler {
     this.#threads = context.mainThread.startHandlerThreads(module, exported, concurrency, (error) =>
       this.#report(undefined, 'threw', error),
     )
+  }
+
+  /** What the queued and running calls are about. */
+  get inputs(): Input[] {
+    return this.#isStopped ? [] : [...this.#running, ...this.#waiting].map(({ input }) => input)
+  }
+
+  /** Whether it has work whose sender would not notice its loss. */
+  get hasMessages(): boolean {
+    return this.inputs.some((input) => !isRequest(input) && !isQuery(input))
   }
 
   /** Settles when the call is over. */
@@ -137,7 +149,7 @@ class Handler {
 
   /** Reports all calls that are queued or running. */
   cut(): void {
-    for (const { input } of [...this.#running, ...this.#waiting]) this.#report(input, 'cut', new HandlerCut())
+    for (const input of this.inputs) this.#report(input, 'cut', new HandlerCut())
   }
 
   async stop(): Promise<void> {
@@ -194,6 +206,8 @@ class Handler {
 
 /** The handlers of one cluster. */
 export class Handlers {
+  /** Called with the name of a handler whose `stop()` discards messages or user events. */
+  onDiscarded: ((name: string) => void) | undefined
   readonly #context: HandlerContext
   readonly #handlers: Record<HandledKind, Map<string, Handler>> = {
     query: new Map(),
@@ -241,6 +255,7 @@ export class Handlers {
     return {
       ready: subscription?.ready ?? DONE,
       stop: async () => {
+        if (handler.hasMessages) this.onDiscarded?.(name)
         if (handlers.get(key) === handler) {
           handlers.delete(key)
           subscription?.close()
@@ -259,6 +274,16 @@ export class Handlers {
   /** Whether no call is queued or running. */
   get isIdle(): boolean {
     return this.#calls.size === 0
+  }
+
+  /** The names of the handlers that have calls. */
+  get busyNames(): string[] {
+    return this.#list.filter(({ inputs }) => inputs.length > 0).map(({ name }) => name)
+  }
+
+  /** Those whose calls include published messages or user events. */
+  get namesWithMessages(): string[] {
+    return this.#list.filter(({ hasMessages }) => hasMessages).map(({ name }) => name)
   }
 
   /** Resolves when all calls that were accepted until now are over. */

@@ -14,7 +14,7 @@ const LIFECYCLE = 'src/cluster/lifecycle.ts'
 const PUBLISH =
   'return sender.publish(topic, payload, to, { process: processId, headers, subject, audience })'
 const NEVER_UNDELIVERED = ['links.ending.mayLackSince(startedAt)', 'false'] as const
-const NO_WAIT_FOR_SENDING = ['done.then(() => links.ending.finishSending())', 'done'] as const
+const NO_WAIT_FOR_SENDING = ['done.then(() => links.ending.finishSending(isReading))', 'done'] as const
 const MEMBERS_CHANGED = 'this.links.onMembersChanged(this.mirror.takeChanges())'
 
 /** `wrong` takes the place of every 20th call. */
@@ -91,7 +91,7 @@ export const PLANTED_BUGS: Record<Rule, PlantedBug> = {
     what: 'drain() does not wait for a backlog',
     source: LIFECYCLE,
     changes: [
-      ['links.ending.handled() : links.ending.finishReceiving()', 'undefined : undefined'],
+      ['links.ending.finishReceiving() : links.ending.handled(isReading)', 'undefined : undefined'],
       NO_WAIT_FOR_SENDING,
       NEVER_UNDELIVERED,
     ],
