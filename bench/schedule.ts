@@ -20,9 +20,23 @@ export function entrantsOf<System>(
   return [...entrants, ...again]
 }
 
-/** The entrants take turns, so that other work on the machine affects all of them. */
+/**
+ * The order of a round: the last of one round begins the next. In as many rounds as there are
+ * entrants, each takes each position once, and all rest equally long.
+ */
+export function rotated<One>(entrants: readonly One[], round: number): One[] {
+  const first = entrants.length - (round % entrants.length)
+  return [...entrants.slice(first), ...entrants.slice(0, first)]
+}
+
+/**
+ * The entrants take turns, so that other work on the machine affects all of them. The rotation
+ * continues across calls of `run()`. Warm up through it too: a process that rests for longer after
+ * its warm-up is measured as slower.
+ */
 export class Schedule<One extends object> {
   readonly #entrants: readonly One[]
+  #roundsSoFar = 0
 
   constructor(entrants: readonly One[]) {
     this.#entrants = entrants
@@ -37,7 +51,8 @@ export class Schedule<One extends object> {
     const samples = this.#entrants.map((): Sample[] => [])
     for (let round = 0; round < rounds; round++) {
       log?.(`round ${round + 1} of ${rounds}`)
-      for (const [i, entrant] of this.#entrants.entries()) samples[i].push(await turn(entrant, round))
+      for (const [i, entrant] of rotated([...this.#entrants.entries()], this.#roundsSoFar++))
+        samples[i].push(await turn(entrant, round))
     }
     return this.#entrants.map((entrant, i) => ({ ...entrant, samples: samples[i] }))
   }

@@ -55,7 +55,7 @@ export const SECTIONS: readonly Section[] = [
   {
     name: 'messaging',
     about: 'request() and publish() beside brokers, HTTP and TCP',
-    minutes: 35,
+    minutes: 45,
     uses: ['Redis', 'NATS'],
     aliases: ['subjects'],
     overview: {

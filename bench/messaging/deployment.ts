@@ -41,9 +41,12 @@ export class Deployment {
     this.#system = new System(name, Array(WARM_INDEXES.length).fill(LOOPBACK))
   }
 
+  connect(): Promise<void> {
+    return this.#system.connect('json()')
+  }
+
   /** The high rate makes V8 compile the code sooner. */
   async warmUp(durationMs: number): Promise<void> {
-    await this.#system.connect('json()')
     await this.#startTraffic(SERVICE_REQUESTS_PER_SECOND.high / SERVICE_PROCESSES)
     await sleep(durationMs)
     await Promise.all(this.#system.processes.map((one) => one.call('stopTraffic')))

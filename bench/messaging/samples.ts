@@ -9,7 +9,7 @@ import type { Work, Workload } from './workloads.ts'
 /** The first seconds of a paced workload, in which V8 compiles most of its code. */
 export const START_MS = 15_000
 /** On a long path the network sets the pace, and two samples open the windows. */
-const WARM_UP_SAMPLES = { paced: 15, saturated: 6, longPath: 2 } as const
+const WARM_UP_SAMPLES = { paced: 30, saturated: 6, longPath: 2 } as const
 
 export interface Sample {
   perSecond: number
@@ -44,13 +44,45 @@ export async function sample(workload: Workload, system: System, times = 1): Pro
   }
 }
 
-/** Each workload has its own processes, so that it measures the same alone as in a full run. */
-export async function measure(
+/** The first seconds of each system, without a pause and with no other system beside it. */
+export async function measureStart(
+  workload: Workload,
+  entrants: readonly Entrant<SystemName>[],
+): Promise<Samples> {
+  const measured = await new Schedule(entrants).run(1, (entrant) =>
+    withSystems(workload, [entrant], ([{ system }]) =>
+      sample(workload, system, START_MS / workload.sampleMs),
+    ),
+  )
+  return byLabel(measured)
+}
+
+export function measure(
   workload: Workload,
   entrants: readonly Entrant<SystemName>[],
   rounds: number,
   start: 'warm' | 'cold',
-): Promise<{ first: Samples; samples: Samples }> {
+): Promise<Samples> {
+  const { isPaced, path } = workload
+  return withSystems(workload, entrants, async (systems) => {
+    const schedule = new Schedule(systems)
+    const turn = ({ system }: Entrant<System>) => sample(workload, system)
+    if (start === 'warm')
+      await schedule.run(WARM_UP_SAMPLES[isPaced ? 'paced' : path ? 'longPath' : 'saturated'], turn)
+    return byLabel(await schedule.run(rounds, turn))
+  })
+}
+
+function byLabel(measured: readonly { label: string; samples: Sample[] }[]): Samples {
+  return new Map(measured.map(({ label, samples }) => [label, samples]))
+}
+
+/** Each workload has its own processes, so that it measures the same alone as in a full run. */
+async function withSystems<Value>(
+  workload: Workload,
+  entrants: readonly Entrant<SystemName>[],
+  use: (systems: readonly Entrant<System>[]) => Promise<Value>,
+): Promise<Value> {
   const ends: (() => unknown)[] = []
   // Ctrl-C skips the `finally` block, and the namespaces of a long path outlive a process.
   const endAtExit = () => {
@@ -64,14 +96,7 @@ export async function measure(
     const systems = entrants.map(({ system, label }) => ({ label, system: new System(system, machines) }))
     for (const { system } of systems) ends.push(() => system.stop())
     await Promise.all(systems.map(({ system }) => system.connect(workload.content)))
-    const { isPaced, path, sampleMs } = workload
-    const first: Samples = new Map()
-    for (const { system, label } of start === 'warm' ? systems : []) {
-      if (isPaced) first.set(label, [await sample(workload, system, START_MS / sampleMs)])
-      await sample(workload, system, WARM_UP_SAMPLES[isPaced ? 'paced' : path ? 'longPath' : 'saturated'])
-    }
-    const measured = await new Schedule(systems).run(rounds, ({ system }) => sample(workload, system))
-    return { first, samples: new Map(measured.map(({ label, samples }) => [label, samples])) }
+    return await use(systems)
   } finally {
     process.off('exit', endAtExit)
     for (const end of ends.reverse()) await end()

@@ -100,27 +100,30 @@ const TRIALS = {
     const start = async ({ system, label }: Entrant<SystemName>) => {
       const deployment = new Deployment(system)
       const memory = await deployment.fill(entries)
-      // The compiler needs this long for code that runs only once per batch.
-      await deployment.churn(RATES[1], 3 * seconds)
-      await deployment.churn(RATES[0], seconds)
       return { system: label, deployment, memory }
     }
     const systems = []
     for (const entrant of entrantsOf<SystemName>(['Folkmoot', 'Redis'], twice))
       systems.push(await start(entrant))
     const schedule = new Schedule(systems)
-    const byRate = []
+    // The compiler needs this long for code that runs only once per batch.
+    await schedule.run(3, ({ deployment }) => deployment.churn(RATES[1], seconds))
+    await schedule.run(1, ({ deployment }) => deployment.churn(RATES[0], seconds))
+    const byRate: { samples: Awaited<ReturnType<Deployment['churn']>>[] }[][] = []
     for (const rate of RATES)
       byRate.push(await schedule.run(rounds, ({ deployment }) => deployment.churn(rate, seconds)))
-    const results = []
-    for (const [i, { deployment, ...rest }] of systems.entries()) {
-      const samples = byRate.map((measured) => measured[i].samples)
-      const idle = await deployment.cost(() => sleep(1_000 * seconds))
-      const read = await deployment.cost(() => deployment.members[0].call('read', READS))
-      results.push({ ...rest, samples, idleCpu: idle.cpu / idle.seconds, readCpu: read.cpu / READS })
-      await deployment.stop()
-    }
-    return results
+    const idle = await schedule.run(1, ({ deployment }) => deployment.cost(() => sleep(1_000 * seconds)))
+    const read = await schedule.run(1, ({ deployment }) =>
+      deployment.cost(() => deployment.members[0].call('read', READS)),
+    )
+    for (const { deployment } of systems) await deployment.stop()
+    return systems.map(({ system, memory }, i) => ({
+      system,
+      memory,
+      samples: byRate.map((measured) => measured[i].samples),
+      idleCpu: idle[i].samples[0].cpu / idle[i].samples[0].seconds,
+      readCpu: read[i].samples[0].cpu / READS,
+    }))
   },
 
   async load(entries: number) {

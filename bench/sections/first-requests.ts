@@ -20,13 +20,14 @@ const NEWCOMER_PLANS = {
   full: {
     rounds: 5,
     perSecond: SERVICE_REQUESTS_PER_SECOND.moderate,
-    warmUpMs: 15_000,
+    warmUpRounds: 15,
     windowsMs: [1_000, 5_000],
   },
-  quick: { rounds: 1, perSecond: 100, warmUpMs: 0, windowsMs: [1_000] },
+  quick: { rounds: 1, perSecond: 100, warmUpRounds: 0, windowsMs: [1_000] },
 }
 /** The traffic outlasts the longest window, so that collecting the results delays no measured request. */
 const OVERRUN_MS = 200
+const WARM_UP_TURN_MS = 1_000
 
 interface Row extends Entrant<SystemName> {
   readonly title: string
@@ -98,26 +99,30 @@ async function measureNewcomers(context: Context): Promise<Table[]> {
   const plan = NEWCOMER_PLANS[context.size]
   const rounds = context.tries ?? plan.rounds
   const durationMs = Math.max(...plan.windowsMs) + OVERRUN_MS
-  const deployments = new Map<string, Deployment>()
+  const entrants = rows
+    .filter(({ requests }) => requests === rows[0].requests)
+    .map(({ system, label }) => ({ label, deployment: new Deployment(system, plan.perSecond) }))
   try {
-    const arrive = async ({ system, label, requests }: Row) => {
-      let deployment = deployments.get(label)
-      if (deployment === undefined) {
-        deployment = new Deployment(system, plan.perSecond)
-        deployments.set(label, deployment)
-        await deployment.warmUp(plan.warmUpMs)
-      }
-      return deployment.measureArrival(requests, durationMs)
-    }
-    const measured = await new Schedule(rows).run(rounds, arrive, (line) =>
-      context.log(`one new process, ${line}`),
+    await Promise.all(entrants.map(({ deployment }) => deployment.connect()))
+    await new Schedule(entrants).run(plan.warmUpRounds, ({ deployment }) =>
+      deployment.warmUp(WARM_UP_TURN_MS),
+    )
+    const schedule = new Schedule(
+      rows.flatMap((row) =>
+        entrants.filter(({ label }) => label === row.label).map((one) => ({ ...row, ...one })),
+      ),
+    )
+    const measured = await schedule.run(
+      rounds,
+      ({ deployment, requests }) => deployment.measureArrival(requests, durationMs),
+      (line) => context.log(`one new process, ${line}`),
     )
     return [
       ...plan.windowsMs.map((windowMs) => windowTable(measured, windowMs, plan.perSecond)),
       startTable(measured),
     ]
   } finally {
-    await Promise.all([...deployments.values()].map((deployment) => deployment.stop()))
+    await Promise.all(entrants.map(({ deployment }) => deployment.stop()))
   }
 }
 

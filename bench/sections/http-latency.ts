@@ -124,10 +124,8 @@ async function measured({ size, tries, twice, log }: Context): Promise<Map<strin
     return { p50: quantile(took, 0.5), p99: quantile(took, 0.99) }
   }
   const schedule = new Schedule(servers)
-  for (const { server, gossip } of servers) {
-    await server.start()
-    await server.measure(1, gossip)
-  }
+  for (const { server } of servers) await server.start()
+  await schedule.run(1, ({ server, gossip }) => server.measure(1, gossip))
   const rounds = tries ?? (isQuick ? 2 : ROUNDS.main)
   const first = await schedule.run(Math.min(rounds, ROUNDS.all), sample, log)
   const further = await new Schedule(servers.filter(({ isMain }) => isMain)).run(

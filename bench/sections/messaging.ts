@@ -7,7 +7,7 @@ import { ratios, spreadOf, valuesOf } from '../../test/support/report/statistics
 import { checkNames } from '../../test/support/usage.ts'
 import { CLIENTS, isRelease, type SystemName } from '../messaging/clients/all.ts'
 import { canDelay } from '../messaging/long-path.ts'
-import { measure, type Sample, type Samples, START_MS } from '../messaging/samples.ts'
+import { measure, measureStart, type Sample, type Samples, START_MS } from '../messaging/samples.ts'
 import { WORKLOADS, type Workload } from '../messaging/workloads.ts'
 import { againLabel, entrantsOf } from '../schedule.ts'
 
@@ -105,7 +105,7 @@ export async function run({
   const version = (name: BrokerName) => brokerVersion(name) ?? '(not installed)'
   const result = {
     title: 'Requests and published messages',
-    method: `Node.js processes with about 440 bytes of JSON or 100 bytes of binary payload, unless stated. The peers are nats-server ${version('NATS')} with one inbox, redis-server ${version('Redis')} with node-redis, and \`node:http\` with undici's \`dispatch()\` and pipelining. \`previous\` is ${process.env.BASELINE ?? PREVIOUS_RELEASE}. Each system warms up for a fixed time: 30 s at a fixed rate, and otherwise about 3 s. Then they take turns for ${rounds} rounds.`,
+    method: `Node.js processes with about 440 bytes of JSON or 100 bytes of binary payload, unless stated. The peers are nats-server ${version('NATS')} with one inbox, redis-server ${version('Redis')} with node-redis, and \`node:http\` with undici's \`dispatch()\` and pipelining. \`previous\` is ${process.env.BASELINE ?? PREVIOUS_RELEASE}. The systems take turns in a rotating order, first to warm up and then for ${rounds} rounds. Each warms up for 30 s at a fixed rate, and otherwise for about 3 s.`,
     tables,
     plots: [],
     summary,
@@ -118,13 +118,12 @@ export async function run({
       continue
     }
     log(row)
-    const { first, samples } = await measure(
-      workload,
-      entrantsOf(names, twice),
-      rounds,
-      size === 'quick' ? 'cold' : 'warm',
-    )
-    if (first.size > 0) tables.push(tableOf(`${workload.title}: the first ${START_MS / 1_000} s`, first))
+    const entrants = entrantsOf(names, twice)
+    if (workload.isPaced && size === 'full')
+      tables.push(
+        tableOf(`${workload.title}: the first ${START_MS / 1_000} s`, await measureStart(workload, entrants)),
+      )
+    const samples = await measure(workload, entrants, rounds, size === 'quick' ? 'cold' : 'warm')
     tables.push(tableOf(workload.title, samples), ...ratioTables(workload.title, samples))
     summary.push(summaryOf(workload, samples))
     keep?.(result)

@@ -16,7 +16,7 @@ import {
   type Trial,
   type TrialOrder,
 } from '../large/trial.ts'
-import { entrantsOf } from '../schedule.ts'
+import { entrantsOf, rotated } from '../schedule.ts'
 import { simulate } from '../simulated/scenarios.ts'
 
 const FULL = { sizes: [30, 100, 300, 1_000, 3_000], repeats: 3 }
@@ -145,8 +145,8 @@ export async function run(context: Context): Promise<SectionResult> {
   const runs = context.tries ?? 1
   let orders = sizes
     .filter((members) => members <= MAX_LIVE_MEMBERS)
-    .flatMap((members) =>
-      entrantsOf(systems, context.twice).map(
+    .flatMap((members, round) =>
+      rotated(entrantsOf(systems, context.twice), round).map(
         (entrant): LiveOrder => ({
           ...entrant,
           members,

@@ -18,7 +18,7 @@ for (const system of ['Folkmoot+keys', 'Redis+TLS'] as const) {
   test(`${system}: one new process after another calls the warm ones, and is called`, { skip }, async (t) => {
     const deployment = new Deployment(system, 100)
     t.after(() => deployment.stop())
-    await deployment.warmUp(0)
+    await deployment.connect()
     for (const [round, pings] of [3, 0].entries()) {
       const { sent, received, amongWarm } = (await deployment.measureArrival(pings, 400)).requests
       assert.deepEqual(new Set(sent.map(({ to }) => to)), new Set([0, 1, 2, 3]))
