@@ -39,7 +39,9 @@ const SUBJECTS = [
 ]
 
 /** Titles of tests that expect a result which was wrong or is no longer supported, with the reason. */
-export const OUTDATED_TESTS = new Map<string, string>()
+export const OUTDATED_TESTS = new Map<string, string>([
+  ['candidates beyond the first four query the prefix that these share', 'They poll their keys instead'],
+])
 
 /** Returns the directory `dist` of the copy. */
 function copyRelease(): string {

@@ -79,6 +79,7 @@ const LONG_RUNNING = [
   'stress/',
   'etcd/',
   'postgres/',
+  'stores/',
   'agent/go-tests-commands',
   'agent/recorded-rpc',
   'agent/same-output',

@@ -78,26 +78,24 @@ describe('answers of Consul', { concurrency: 2 }, () => {
     assert.deepEqual(lines, [])
   })
 
-  test('candidates beyond the first four query the prefix that these share', async (t) => {
+  test('more than four candidates poll their keys, and list none', async (t) => {
     const answer = model()
-    const prefixes = new Set<string>()
-    const url = await standIn(t, (asked) => {
-      if (asked.path.includes('index=')) prefixes.add(asked.path.replace(/\?.*/, ''))
-      return answer(asked)
+    const names = ['1', '2', '3', '4', 'shop/.a😀', 'shop/.a😁', 'shop/.b']
+    const asked: Asked[] = []
+    const holder = await campaign(t, await nodeOf(t, { url: await standIn(t, answer) }), names, {
+      ttl: 60_000,
     })
-    const first = ['1', '2', '3', '4']
-    const names = [...first, 'shop/.a😀', 'shop/.a😁', 'shop/.b']
-    const holder = await campaign(t, await nodeOf(t, { url }), names)
     await eventually('all are held', () => holder.terms.length === names.length)
+    const url = await standIn(t, (request) => {
+      asked.push(request)
+      return answer(request)
+    })
     const candidate = await nodeOf(t, { url })
-    const leads: Promise<string>[] = []
-    for (const name of names) {
-      leads.push(candidate.lead(name, () => name))
-      await eventually('it waits', () => prefixes.size === leads.length)
-    }
+    const leads = names.map((name) => candidate.lead(name, () => name))
+    await eventually('it polls', () => asked.some(({ path }) => path === '/v1/txn'))
     assert.deepEqual(
-      [...prefixes].map(decodeURIComponent),
-      [...first, 'shop/.a😀', 'shop/.a', 'shop/'].map((prefix) => `/v1/kv/folkmoot/lead/${prefix}`),
+      asked.filter(({ path }) => /recurse|keys/.test(path)),
+      [],
     )
     await holder.resign()
     assert.deepEqual(await Promise.all(leads), names)

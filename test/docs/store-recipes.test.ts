@@ -6,7 +6,7 @@ import { describe, test } from 'node:test'
 import { startBystanders } from '../examples/bystanders.ts'
 import { eventually } from '../support/eventually.ts'
 import { programFolder } from '../support/local.ts'
-import { freshIp } from '../support/networks/addresses.ts'
+import { freePort, freshIp } from '../support/networks/addresses.ts'
 import { Running } from '../support/processes/serf-agent.ts'
 import { ConsulAgent } from '../support/servers/consul-server.ts'
 import { EtcdServer } from '../support/servers/etcd-server.ts'
@@ -25,6 +25,19 @@ function start(t: Scope, file: string, args: readonly string[], env: Record<stri
   const program = new Running({ path }, args, { env })
   t.after(() => program.kill())
   return program
+}
+
+/** Waits until the job at this port reports a success after the present moment. */
+async function succeeds(program: Running, port: number): Promise<void> {
+  const from = Date.now() / 1_000
+  await eventually(
+    () => `a round succeeds:\n${program.output}`,
+    async () => {
+      assert.equal(program.child.exitCode, null, program.output)
+      const response = await fetch(`http://127.0.0.1:${port}/metrics`).catch(() => undefined)
+      return Number(/^job_last_success_seconds (\S+)$/m.exec((await response?.text()) ?? '')?.[1]) > from
+    },
+  )
 }
 
 describe('recipes', { concurrency: 2 }, () => {
@@ -61,6 +74,33 @@ describe('recipes', { concurrency: 2 }, () => {
     one.child.kill('SIGTERM')
     assert.equal(await one.ended(), 0, one.output)
     await reports('two')
+  })
+
+  test('a job on PostgreSQL continues after a restart of the database', {
+    skip: WITHOUT_POSTGRES,
+  }, async (t) => {
+    const server = await PostgresServer.start(t)
+    await sql(server.url(), 'CREATE TABLE reports (author text)')
+    const port = await freePort('127.0.0.1')
+    const program = start(t, 'reports.mjs', ['one', String(port)], { DATABASE_URL: server.url() })
+    await succeeds(program, port)
+    await server.crash()
+    await program.prints('the report failed')
+    await server.restart()
+    await succeeds(program, port)
+    program.child.kill('SIGTERM')
+    assert.equal(await program.ended(), 0, program.output)
+  })
+
+  test('a job on etcd continues after an outage that ends its term', { skip: without('etcd') }, async (t) => {
+    const { url, server } = await EtcdServer.start(t)
+    const port = await freePort('127.0.0.1')
+    const program = start(t, 'nightly.mjs', ['one', url, String(port)])
+    await succeeds(program, port)
+    await server.kill()
+    await program.prints('the round failed')
+    server.restart()
+    await succeeds(program, port)
   })
 
   test('a changed setting reaches all members, and outlives them', { skip: WITHOUT_POSTGRES }, async (t) => {

@@ -5,6 +5,7 @@
 import { StoreRefused } from '../../errors/stores.ts'
 import type { Credentials } from '../lead/credentials.ts'
 import { type AskStore, type Authorization, textAt } from '../lead/requests.ts'
+import type { Rotation } from '../lead/rotation.ts'
 
 export interface EtcdUser {
   name: string
@@ -20,27 +21,45 @@ const REQUEST_TIMEOUT_MS = 5_000
 export class EtcdCredentials implements Credentials {
   readonly #ask: AskStore
   readonly #logins: Logins
+  readonly #rotation: Rotation | undefined
   #accepted: EtcdUser | undefined
-  #token: Promise<Authorization> | undefined
+  /**
+   * A token that etcd has refused stays until a login succeeds. Before 3.5.28, etcd still renews
+   * leases with it, so a refused read neither delays a renewal nor ends a term.
+   */
+  #token: Authorization | undefined
+  #login: Promise<Authorization> | undefined
 
   /** `logins` is called for each new token, since passwords change. */
-  constructor(ask: AskStore, logins: Logins) {
+  constructor(ask: AskStore, logins: Logins, rotation?: Rotation) {
     this.#ask = ask
     this.#logins = logins
+    this.#rotation = rotation
   }
 
-  obtain(): Promise<Authorization> {
-    this.#token ??= this.#logIn().catch((error) => {
-      this.#token = undefined
-      throw error
-    })
-    return this.#token
+  async obtain(): Promise<Authorization> {
+    return this.#token ?? this.#replaceToken()
   }
 
-  async renew(refused: Authorization): Promise<Authorization> {
+  renew(refused: Authorization): Promise<Authorization> {
     // Another request may have renewed it already.
-    if ((await this.obtain()) === refused) this.#token = undefined
-    return this.obtain()
+    return this.#token === refused ? this.#replaceToken() : this.obtain()
+  }
+
+  /** Concurrent calls share one login. */
+  async #replaceToken(): Promise<Authorization> {
+    this.#login ??= this.#logIn().then(
+      (token) => {
+        this.#login = undefined
+        this.#token = token
+        return token
+      },
+      (error: unknown) => {
+        this.#login = undefined
+        throw error instanceof StoreRefused ? (this.#rotation?.onRefused(error) ?? error) : error
+      },
+    )
+    return this.#login
   }
 
   async #logIn(): Promise<Authorization> {
@@ -65,6 +84,7 @@ export class EtcdCredentials implements Credentials {
         isAnswer: ({ status, body }) => status !== 200 || textAt(body, 'token') !== '',
       })
       this.#accepted = { name, password }
+      if (status === 200) this.#rotation?.onAccepted()
       // etcd issues no token if authentication is disabled.
       return status === 200 ? { authorization: textAt(body, 'token') } : {}
     } catch (error) {

@@ -22,6 +22,11 @@ export function loginsOf(given: EtcdUser | (() => EtcdUser)): Logins {
   }
 }
 
+/** Whether the application has announced that the user's credentials change. */
+export function canChange(given: EtcdUser | (() => EtcdUser)): boolean {
+  return typeof given === 'function' || isGetter(given, 'name') || isGetter(given, 'password')
+}
+
 /** Undefined if the values have been erased. */
 function readUser(given: EtcdUser): EtcdUser | undefined {
   try {

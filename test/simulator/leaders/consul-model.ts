@@ -28,7 +28,6 @@ export class ConsulModel implements StoreModel {
   readonly #random: () => number
   #index = 1
   #lastSession = 0
-  #sessionsIndex = 1
 
   constructor(random: () => number) {
     this.#random = random
@@ -39,7 +38,6 @@ export class ConsulModel implements StoreModel {
     const id = path.split('/').at(-1) ?? ''
     if (path === '/v1/session/create') {
       this.#lastSession += 1
-      this.#sessionsIndex += 1
       const [ttl, delay] = ['TTL', 'LockDelay'].map((name) => Number(textAt(body, name).replace('ms', '')))
       this.#sessions.set(`s${this.#lastSession}`, {
         ttl,
@@ -85,39 +83,19 @@ export class ConsulModel implements StoreModel {
   }
 
   #read({ pathname, searchParams }: URL): StoreAnswer | undefined {
-    if (pathname.startsWith('/v1/session/node/')) {
-      const index = this.#sessionsIndex
-      return index === Number(searchParams.get('index')) ? undefined : { status: 200, body: [], index }
-    }
-    const key = decodeURIComponent(pathname.replace('/v1/kv/', ''))
-    const found = [...this.#entries].filter(([name]) =>
-      searchParams.has('recurse') || searchParams.has('keys') ? name.startsWith(key) : name === key,
-    )
-    const isListingNothing = found.length === 0 && searchParams.has('keys')
-    if (isListingNothing && this.#indexNear(key) <= Number(searchParams.get('index'))) return undefined
-    if (found.length === 0) return { status: 404, body: '', index: this.#index }
-    const index = Math.max(...found.map(([, entry]) => entry.index))
+    const Key = decodeURIComponent(pathname.replace('/v1/kv/', ''))
+    const entry = this.#entries.get(Key)
+    if (entry === undefined) return { status: 404, body: '', index: this.#index }
+    const { value, flags, session, index } = entry
     if (index === Number(searchParams.get('index'))) return undefined
-    const separator = searchParams.get('separator')
-    if (separator !== null) {
-      const folders = found.map(([name]) => name.slice(0, name.indexOf(separator, key.length) + 1) || name)
-      return { status: 200, body: [...new Set(folders)], index }
-    }
-    const body = found.map(([Key, { value, flags, session, index }]) => ({
+    const shown = {
       Key,
       Value: value,
       Flags: flags,
       ModifyIndex: index,
       ...(session !== '' && { Session: session }),
-    }))
-    return { status: 200, body, index }
-  }
-
-  /** For a prefix without keys, Consul watches the longest part of it that has some. */
-  #indexNear(prefix: string): number {
-    const near = [...this.#entries].filter(([name]) => name.startsWith(prefix))
-    if (near.length === 0 && prefix !== '') return this.#indexNear(prefix.slice(0, -1))
-    return Math.max(1, ...near.map(([, entry]) => entry.index))
+    }
+    return { status: 200, body: [shown], index }
   }
 
   #transact(body: unknown, now: number): StoreAnswer {
@@ -185,7 +163,6 @@ export class ConsulModel implements StoreModel {
     const session = this.#sessions.get(id)
     if (session === undefined) return
     this.#sessions.delete(id)
-    this.#sessionsIndex += 1
     this.#index += 1
     for (const [key, entry] of this.#entries) {
       if (entry.session !== id) continue

@@ -15,6 +15,8 @@ export interface Relay {
   delayOf(request: string): number
   /** All that the server has sent to clients that were still connected. */
   responseBytes: number
+  /** The connections of clients that are open. */
+  connections: number
 }
 
 /** `delayMs` is added to each round trip. */
@@ -24,6 +26,8 @@ export async function relayTo(t: Scope, serverUrl: string, delayMs = 0): Promise
   const sockets = new Set<Socket>()
   const server = createServer({ noDelay: true }, (near) => {
     const far = connect(target)
+    relay.connections += 1
+    near.on('close', () => relay.connections--)
     let isSilent = false
     let forwarded: Promise<unknown> = Promise.resolve()
     for (const [from, to] of [
@@ -61,6 +65,7 @@ export async function relayTo(t: Scope, serverUrl: string, delayMs = 0): Promise
     losesResponse: () => false,
     delayOf: () => delayMs,
     responseBytes: 0,
+    connections: 0,
   }
   return relay
 }

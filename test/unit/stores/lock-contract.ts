@@ -55,6 +55,17 @@ export function testLock(kind: StoreKind): void {
     assert.equal(await lock.write(holding, { key: 'late' }), 'over')
   })
 
+  test('is held only by the session that has taken it', async (t) => {
+    const { lock, holding } = await heldLock(t, kind)
+    const isHeld = () => lock.isHeld?.(holding.session, { kind: 'candidate' })
+    await lock.write(holding, { key: '1' })
+    assert.equal(await isHeld(), true)
+    await lock.close(holding.session)
+    assert.equal(await isHeld(), false)
+    await acquire(lock)
+    assert.equal(await isHeld(), false, 'another session has the same holder')
+  })
+
   for (const ttl of [2_001, 2_900, 10_499])
     test(`stays held for ${ttl} ms after a renewal, and is free within a further second`, async (t) => {
       const store = new ModelStore(t, kind)
@@ -86,6 +97,7 @@ export function testLock(kind: StoreKind): void {
     renew: (lock, { session }) => lock.renew(session),
     take: (lock, { session }) => lock.take(session),
     write: (lock, holding) => lock.write(holding, { key: '1' }),
+    isHeld: async (lock, { session }) => lock.isHeld?.(session, { kind: 'candidate' }),
     close: (lock, { session }) => lock.close(session),
     whenFree: (lock) => lock.whenFree(signal),
   }

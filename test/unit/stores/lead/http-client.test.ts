@@ -10,7 +10,6 @@ import { InvalidOption } from '../../../../src/index.ts'
 import { ETCD_LIMITS } from '../../../../src/stores/etcd/etcd-client.ts'
 import { StoreRefused, StoreUnavailable } from '../../../../src/stores/etcd/index.ts'
 import { HttpClient } from '../../../../src/stores/lead/http-client.ts'
-import { TOO_LARGE } from '../../../../src/stores/lead/requests.ts'
 import { MemoryHttp } from '../memory-http.ts'
 import { VirtualTime } from '../virtual-time.ts'
 
@@ -255,8 +254,6 @@ describe('requests to a store', () => {
     const client = clientOf([
       `http://${serve(({ url }, response) => void response.end(Buffer.alloc(Number(url?.slice(1)), 'x')))}`,
     ])
-    assert.equal((await client.ask({ path: '/2', timeout, maxChars: () => 2 })).body, 'xx')
-    assert.equal((await client.ask({ path: '/3', timeout, maxChars: () => 2 })).body, TOO_LARGE)
     await assert.rejects(client.ask({ path: `/${2 ** 25 + 1}`, timeout }), /the response is too large/)
   })
 

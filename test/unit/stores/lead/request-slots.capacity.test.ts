@@ -50,6 +50,7 @@ async function play(t: TestContext, load: Load): Promise<Term[]> {
     renew: (_session, queueing) => ask(queueing).then(() => 'renewed'),
     take: (session) => ask({ kind: 'take' }).then(() => ({ session, token: 1n, version: 0n })),
     write: (holding) => ask().then(() => holding),
+    isHeld: (_session, queueing) => ask(queueing).then(() => true),
     close: () => ask(),
     whenFree: () => ask(),
   }

@@ -142,6 +142,38 @@ test('a term lasts for nine tenths of the ttl after its renewal has left the que
   assert.match(signal.reason.message, /not renewed within 8100 ms/)
 })
 
+for (const removedAt of [1, 8_101, 20_000])
+  test(`ends within one ttl after its lock was taken away at ${removedAt} ms`, async (t) => {
+    const time = new VirtualTime(t)
+    const isHeld = async () => {
+      const wasHeld = time.elapsed < removedAt
+      await time.sleep(500)
+      return wasHeld
+    }
+    const { signal } = startTerm(time, { renew: async () => 'renewed', isHeld }).publicTerm
+    await time.until(() => signal.aborted)
+    assert.ok(time.elapsed > removedAt && time.elapsed <= removedAt + TTL_MS, `${time.elapsed} ms`)
+    assert.match(signal.reason.message, /the lock was deleted or overwritten/)
+  })
+
+test('a read of the lock that fails or hangs ends no term, and delays no renewal', async (t) => {
+  const time = new VirtualTime(t)
+  const errors = [new StoreUnavailable('store', []), new StoreRefused('store', 'a read', 403, '')]
+  const isHeld = mock.fn<NonNullable<Lock['isHeld']>>(() => {
+    const error = errors.pop()
+    return error === undefined ? new Promise(() => undefined) : Promise.reject(error)
+  })
+  const renew = mock.fn<Lock['renew']>(async () => 'renewed')
+  const { signal } = startTerm(time, { renew, isHeld }).publicTerm
+  await time.advance(10 * TTL_MS)
+  assert.equal(signal.aborted, false)
+  assert.equal(renew.mock.callCount(), 30)
+  assert.deepEqual(
+    isHeld.mock.calls.map((call) => call.arguments[1].kind),
+    Array(3).fill('candidate'),
+  )
+})
+
 test('repeats a write during an outage until the term ends, but not after a refusal', async (t) => {
   const time = new VirtualTime(t)
   const errors = [new StoreRefused('store', 'a write', 403, '')]
