@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { readReport } from '../test/support/report/files.ts'
 import type { Report } from '../test/support/report/report.ts'
 import { Usage, wholeNumber } from '../test/support/usage.ts'
-import { MIN_MEMBERS } from './large/trial.ts'
+import { checkCapacity, MIN_MEMBERS } from './large/capacity.ts'
 import { SECTIONS, type Section, type Settings, sectionOf } from './sections.ts'
 
 export interface Plan {
@@ -15,6 +15,8 @@ export interface Plan {
 }
 
 const QUICK_SECTION_SECONDS = 30
+/** Saturated cores need longer than the limits of the section. */
+const SIZE_LIMIT_MS = 120_000
 
 /** Earlier releases named two systems `links` and `release`. */
 function currentSystemName(name: string): string {
@@ -30,8 +32,11 @@ function helpLine({ name, about, minutes, uses = [], needs = [], overview }: Sec
 export const usage = new Usage(`Usage: npm run bench -- [FLAGS]
 
 Without flags, it measures a part of each section with a *, in about ten minutes.
+To test your size: npm run bench -- --members 400
 To find the size that this machine carries: npm run bench -- --only sweep
 
+  --members N           forms a cluster of N live members, kills one and replaces ten, beside
+                        Serf's Go library if that is installed. It does not need root
   --only SECTION,...    runs these sections in full
   --quick               runs at tiny sizes, only to show that the sections work
   --out FOLDER          for report.html, report.json and the plots (default bench/results/local).
@@ -42,13 +47,28 @@ To find the size that this machine carries: npm run bench -- --only sweep
   --tries N             the number of runs, rounds, crashes or seeds
   --release             measures the previous release too
   --twice               enters the first system again as the last, to check that position does not matter
-  --members N,...       large, sweep: the sizes of the clusters
+  --members N,...       with --only large or sweep: the sizes of the clusters
   --rate N              large, sweep: joins a second (default 15, falling to 8 for 1,000 members)
   --limit SECONDS       large, sweep: the longest wait for a result
   --partition SECONDS   large: how long a partition lasts before it heals (default 36)
 
 Sections, their rough durations, and what they need. They measure less without a part in brackets.
 ${SECTIONS.map(helpLine).join('\n')}`)
+
+/** What `--members` measures without `--only`. */
+function sizeStep(given: Settings): Plan['steps'][number] {
+  const {
+    rows = ['join', 'crash', 'deploy'],
+    systems = ['Folkmoot', 'Serf'],
+    limitMs = SIZE_LIMIT_MS,
+  } = given
+  const large = sectionOf('large')
+  const section =
+    given.rows === undefined ? { ...large, uses: large.uses?.filter((one) => one !== 'root') ?? [] } : large
+  // The section replaces this estimate with its first line.
+  const seconds = 60 * (large.overview ?? large).minutes
+  return { section, settings: { ...given, rows, systems, limitMs, repeats: 1 }, seconds }
+}
 
 /** Exits with the reason if a flag is wrong. */
 export function readPlan(): Plan {
@@ -70,9 +90,9 @@ export function readPlan(): Plan {
   const numberOf = (flag: 'tries' | 'rate' | 'limit' | 'partition', unit = 1) =>
     flags[flag] === undefined ? undefined : unit * wholeNumber(flag, flags[flag])
   return usage.check(() => {
-    const isOverview = flags.only === undefined
+    const isOverview = flags.only === undefined && flags.members === undefined
     if (isOverview && (flags.rows ?? flags.systems) !== undefined)
-      throw new Error('--rows and --systems need --only, since each section has its own')
+      throw new Error('--rows and --systems need --only or --members, since each section has its own')
     const given: Settings = {
       size: flags.quick ? 'quick' : 'full',
       withRelease: flags.release,
@@ -85,6 +105,12 @@ export function readPlan(): Plan {
       limitMs: numberOf('limit', 1_000),
       partitionMs: numberOf('partition', 1_000),
     }
+    const baseline = flags.compare === undefined ? undefined : readReport(flags.compare)
+    const plan = { isOverview, isQuick: flags.quick, folder: flags.out, baseline }
+    // The sweep finds the limit of the machine by itself.
+    if (flags.only?.split(',').some((name) => sectionOf(name).name === 'large') ?? true)
+      for (const members of given.members ?? []) checkCapacity(members)
+    if (flags.only === undefined && !isOverview) return { ...plan, steps: [sizeStep(given)] }
     const sections = flags.only?.split(',').map(sectionOf) ?? SECTIONS.filter(({ overview }) => overview)
     const steps = [...new Set(sections)].map((section) => {
       const overview = isOverview ? section.overview : undefined
@@ -94,7 +120,6 @@ export function readPlan(): Plan {
       const seconds = flags.quick ? QUICK_SECTION_SECONDS : 60 * (overview ?? section).minutes
       return { section, settings: { ...given, rows, systems, ...sizes }, seconds }
     })
-    const baseline = flags.compare === undefined ? undefined : readReport(flags.compare)
-    return { steps, isOverview, isQuick: flags.quick, folder: flags.out, baseline }
+    return { ...plan, steps }
   })
 }

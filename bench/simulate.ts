@@ -14,30 +14,42 @@ import {
 } from '../test/support/simulated/simulator.ts'
 import { Usage, wholeNumber } from '../test/support/usage.ts'
 import { runCampaign } from './simulated/campaign.ts'
-import { POOL_SCENARIOS, runPool } from './simulated/measure.ts'
+import { ABOUT, runPool } from './simulated/measure.ts'
 
 /** Scenarios that have failed, each with the invariant that it broke. */
 const KEPT = join(import.meta.dirname, '..', '..', 'test', 'simulator', 'campaign', 'known-failures.jsonl')
 
+const REPORT_FOLDER = join(import.meta.dirname, '..', '..', 'bench', 'results', 'local', 'simulated')
+const DEFAULT_SCENARIOS = 'kill,lost-host,deploy'
+const MIN_MEMBERS = 2
+
+function helpLines([name, about]: [string, string]): string {
+  return `  ${name.padEnd(10)}  ${about.match(/\S.{0,85}(?=\s|$)/g)?.join(`\n${' '.repeat(14)}`)}`
+}
+
 const usage = new Usage(`Usage: npm run simulate -- FLAGS
 
-Play scenarios. One that fails is shrunk, and printed with the line that repeats it.
+Measure a cluster of your size, in virtual time.
+  --members N               the number of members
+  --scenario NAME,...       the scenarios below (default ${DEFAULT_SCENARIOS})
+  --loss 2%                 the share of lost packets
+  --profile NAME            lan (default), wan or local
+  --repeat N, --seed N      the number of repetitions (default 1), and their seed
+  --set NAME=VALUE,...      changes options
+  --compare NAME=VALUE,...  measures again with these changes
+  --out FOLDER              for the report (default bench/results/local/simulated)
+  --json FILE, --svg FILE   writes the results, or a plot
+  --nodes N                 like --members N --scenario kill --repeat 10, with a report only for --out
+
+${Object.entries(ABOUT).map(helpLines).join('\n')}
+
+Play random scenarios in small clusters. One that fails is shrunk, and printed with the line that repeats it.
   --seed N, --seeds A..B    plays the scenarios of these seeds
   --replay 'LINE'           repeats a printed scenario
   --campaign A..B           plays many seeds on all cores, and counts the rules that they break
   --most M                  with up to M members
   --as-is                   does not shrink
-  --keep                    makes a failure a test, in test/simulator/campaign/known-failures.jsonl
-
-Measure a cluster. bench/simulated/measure.ts describes the scenarios.
-  --nodes N                 the number of members
-  --scenario NAME           ${POOL_SCENARIOS.join(', ')} (default kill)
-  --loss 2%                 the share of lost packets
-  --profile NAME            lan (default), wan or local
-  --repeat N, --seed N      the number of repetitions (default 10), and their seed
-  --set NAME=VALUE,...      changes options
-  --compare NAME=VALUE,...  measures again with these changes
-  --json FILE, --svg FILE   writes the results, or a plot`)
+  --keep                    makes a failure a test, in test/simulator/campaign/known-failures.jsonl`)
 
 const values = usage.flags({
   replay: { type: 'string' },
@@ -47,11 +59,13 @@ const values = usage.flags({
   most: { type: 'string', default: String(SMALL_POOLS.most) },
   'as-is': { type: 'boolean', default: false },
   keep: { type: 'boolean', default: false },
+  members: { type: 'string' },
+  out: { type: 'string' },
   nodes: { type: 'string' },
   loss: { type: 'string', default: '0%' },
   profile: { type: 'string', default: 'lan' },
-  scenario: { type: 'string', default: 'kill' },
-  repeat: { type: 'string', default: '10' },
+  scenario: { type: 'string' },
+  repeat: { type: 'string' },
   set: { type: 'string' },
   compare: { type: 'string' },
   json: { type: 'string' },
@@ -108,8 +122,15 @@ function playAll(): void {
   process.exitCode = failed === 0 ? 0 : 1
 }
 
-const { nodes, campaign } = values
-if (campaign !== undefined)
+const { members, nodes, campaign, scenario, repeat, seed = '1', out } = values
+if (members !== undefined) {
+  const other = (['nodes', 'campaign', 'seeds', 'replay'] as const).find((flag) => values[flag] !== undefined)
+  if (other !== undefined) usage.fail(`--members cannot be combined with --${other}`)
+  usage.check(() => wholeNumber('members', members, MIN_MEMBERS))
+  const chosen = { scenario: scenario ?? DEFAULT_SCENARIOS, repeat: repeat ?? '1', out: out ?? REPORT_FOLDER }
+  runPool({ ...values, ...chosen, nodes: members, seed }, usage)
+} else if (campaign !== undefined)
   process.exitCode = (await runCampaign(...seedRange('campaign', campaign), most)) ? 0 : 1
-else if (nodes !== undefined) runPool({ ...values, nodes, seed: values.seed ?? '1' }, usage)
+else if (nodes !== undefined)
+  runPool({ ...values, nodes, scenario: scenario ?? 'kill', repeat: repeat ?? '10', seed }, usage)
 else playAll()

@@ -4,7 +4,8 @@ import { cut } from './firewall.ts'
 import type { Identity } from './identities.ts'
 import { type CountsByKind, type FalseFailures, MemberLists } from './member-lists.ts'
 import { GossipMeter, type Usage, usageSoFar } from './meter.ts'
-import { type Kind, type Member, membersOf, type OnLine, Pack } from './pack.ts'
+import { type Cutter, type Kind, type Member, membersOf, type OnLine, Pack } from './pack.ts'
+import { busyMsOf, SaturationMeter } from './saturation.ts'
 
 export interface Measurement {
   /** Until the last member had the result, or until the wait ended if some are `missing`. */
@@ -15,6 +16,8 @@ export interface Measurement {
   missingAt: CountsByKind
   hasGossipEnded: boolean
   usage: Usage
+  /** The time in which a process had more work than it got CPU time for. */
+  saturatedMs: number
   falseFailures: FalseFailures
   failedLeaves?: MemberLists['failedLeaves']
 }
@@ -29,13 +32,34 @@ export interface Formation extends Measurement {
   hasCollapsed: boolean
 }
 
+export interface ClusterSetup {
+  cutter: Cutter
+  identityOf(number: number): Identity
+  /** A measurement ends when its result has stood for this time. By default it ends with the gossip. */
+  holdMs?: number | undefined
+  /** Receives the state of a long measurement from time to time. */
+  onProgress(line: string): void
+}
+
+export interface Churn {
+  replacements: number
+  intervalMs: number
+  /** One old member in so many shuts down without a leave. Only Folkmoot's packs can do that. */
+  abruptEvery?: number
+}
+
 interface Goal {
   missing(): number
   missingAt?(): CountsByKind
   reachedAt(): number
+  /** What is left to do before the lists can be right. */
+  pending?(): string | undefined
 }
 
+type Replace = (pack: Pack, old: Member, contact: Member, how: 'leave' | 'stop') => Promise<Member>
+
 const SAMPLE_INTERVAL_MS = 200
+const PROGRESS_INTERVAL_MS = 10_000
 const JOIN_RETRY_MS = 1_000
 /** A cluster in which this share of the members has failed falsely does not recover while more join. */
 const COLLAPSED_SHARE = 0.2
@@ -46,17 +70,17 @@ const HOSTS_PER_SUBNET = 250
 export class LargeCluster {
   /** Those that run, and are not isolated. */
   packs: Pack[] = []
-  readonly #hasFirewall: boolean
-  readonly #identityOf: (number: number) => Identity
+  /** The packs of one member whose CPU time is reported separately. */
+  singles: readonly Pack[] = []
+  readonly #setup: ClusterSetup
   readonly #numbersByName = new Map<string, number>()
   readonly #lists = new MemberLists()
   readonly #members: Member[] = []
   /** By the name of the event, and the number of the member. */
   readonly #eventTimes = new Map<string, Map<number, number>>()
 
-  constructor(hasFirewall: boolean, identityOf: (number: number) => Identity) {
-    this.#identityOf = identityOf
-    this.#hasFirewall = hasFirewall
+  constructor(setup: ClusterSetup) {
+    this.#setup = setup
   }
 
   /** Starts a pack for each entry. Its members do not join yet. */
@@ -64,7 +88,7 @@ export class LargeCluster {
     const packs = await Promise.all(
       layout.map(([kind, size]) => {
         const members = Array.from({ length: size }, () => this.#newMember(kind))
-        return Pack.start(members, this.#hasFirewall, this.#onLine)
+        return Pack.start(members, this.#setup.cutter, this.#onLine)
       }),
     )
     this.packs.push(...packs)
@@ -101,7 +125,10 @@ export class LargeCluster {
       return begun < joiners.length && this.#lists.falselyFailedCount > COLLAPSED_SHARE * joiners.length
     }
     const endsMs = (joiners.length - 1) * intervalMs + limitMs
-    const measurement = await this.#measure(() => void joinAll(), this.#rightLists(), endsMs, hasCollapsed)
+    const pending = () =>
+      begun < joiners.length ? `${joiners.length - begun} members have yet to join` : undefined
+    const goal = { ...this.#rightLists(), pending }
+    const measurement = await this.#measure(() => void joinAll(), goal, endsMs, hasCollapsed)
     isOver = true
     return {
       ...measurement,
@@ -116,39 +143,65 @@ export class LargeCluster {
    * Replaces all members on a fixed schedule, as a rolling deploy does: a new member joins the seed,
    * and then an old one leaves. The seed is replaced last. The limit counts from the end of the schedule.
    */
-  async replace(seed: Pack, intervalMs: number, limitMs: number): Promise<Measurement> {
+  replace(seed: Pack, intervalMs: number, limitMs: number): Promise<Measurement> {
     const others = inTurns(this.packs.filter((pack) => pack !== seed))
     const [oldSeed] = seed.members
-    let remaining = others.length + 1
+    return this.#measureReplacements(
+      others.length + 1,
+      others.length * intervalMs + limitMs,
+      async (replace) => {
+        await Promise.all(
+          others.map(({ pack, member }, i) =>
+            sleep(i * intervalMs).then(() => replace(pack, member, oldSeed, 'leave')),
+          ),
+        )
+        await replace(seed, oldSeed, others[0].pack.members[0], 'leave')
+      },
+    )
+  }
+
+  /** Replaces members of these packs in the same way, the oldest first. */
+  churn(packs: readonly Pack[], seed: Pack, churn: Churn, limitMs: number): Promise<Measurement> {
+    const { replacements, intervalMs, abruptEvery = Number.POSITIVE_INFINITY } = churn
+    const turns = inTurns(packs)
+    return this.#measureReplacements(replacements, replacements * intervalMs + limitMs, async (replace) => {
+      const members = turns.map(async ({ member }) => member)
+      for (let i = 0; i < replacements; i++) {
+        const { pack } = turns[i % turns.length]
+        const how = (i + 1) % abruptEvery === 0 ? 'stop' : 'leave'
+        members.push(members[i].then((old) => replace(pack, old, seed.members[0], how)))
+        await sleep(intervalMs)
+      }
+    })
+  }
+
+  /** `play` calls its argument `count` times, which resolves with the successor. */
+  async #measureReplacements(
+    count: number,
+    limitMs: number,
+    play: (replace: Replace) => Promise<void>,
+  ): Promise<Measurement> {
+    let remaining = count
     let isOver = false
-    const replaceOne = async (pack: Pack, old: Member, contact: Member) => {
-      if (isOver) return
+    const replace: Replace = async (pack, old, contact, how) => {
+      if (isOver) return old
       const successor = this.#newMember(pack.kind)
       await pack.add(successor)
       while (!isOver && !(await pack.join(successor, contact))) await sleep(JOIN_RETRY_MS)
-      pack.leave(old)
-      this.#lists.leave(old, Date.now())
+      pack.end(old, how)
+      if (how === 'leave') this.#lists.leave(old, Date.now())
+      else this.#lists.split([old], Date.now())
       remaining -= 1
       if (remaining === 0) this.#lists.observe(membersOf(this.packs))
-    }
-    const replaceAll = async () => {
-      await Promise.all(
-        others.map(({ pack, member }, i) =>
-          sleep(i * intervalMs).then(() => replaceOne(pack, member, oldSeed)),
-        ),
-      )
-      await replaceOne(seed, oldSeed, others[0].pack.members[0])
+      return successor
     }
     const goal = {
       missing: () => (remaining > 0 ? remaining : this.#lists.wrongEntries),
       missingAt: () => (remaining > 0 ? {} : this.#lists.countWrongEntries()),
       reachedAt: () => this.#lists.correctedAt,
+      pending: () => (remaining > 0 ? `${remaining} members have yet to be replaced` : undefined),
     }
-    const measurement = await this.#measure(
-      () => void replaceAll(),
-      goal,
-      others.length * intervalMs + limitMs,
-    )
+    const measurement = await this.#measure(() => void play(replace), goal, limitMs)
     isOver = true
     return { ...measurement, failedLeaves: this.#lists.failedLeaves }
   }
@@ -201,7 +254,7 @@ export class LargeCluster {
     limitMs: number,
   ): Promise<{ detection: Measurement; heal(limitMs: number): Promise<Measurement> }> {
     const rest = this.packs.filter((pack) => !side.includes(pack))
-    const reconnect = cut(side, rest)
+    const reconnect = this.#cut(side, rest)
     this.#lists.split(membersOf(side), Date.now())
     return {
       detection: await this.#measure(() => undefined, this.#rightLists(), limitMs),
@@ -217,7 +270,23 @@ export class LargeCluster {
     await Promise.all(this.packs.splice(0).map((pack) => pack.kill()))
   }
 
-  /** Makes a change, and waits until the goal is reached and gossip has ended. */
+  #cut(one: readonly Pack[], other: readonly Pack[]): () => void {
+    if (this.#setup.cutter !== 'transport') return cut(one, other)
+    const heals = [
+      ...one.map((pack) => pack.cutFrom(membersOf(other))),
+      ...other.map((pack) => pack.cutFrom(membersOf(one))),
+    ]
+    return () => {
+      for (const heal of heals) heal()
+    }
+  }
+
+  #busyMs(): number[] {
+    for (const { failure } of this.packs) if (failure !== undefined) throw failure
+    return this.packs.map(({ pid }) => busyMsOf(pid))
+  }
+
+  /** Makes a change, and waits until the goal is reached and the cluster has come to rest. */
   async #measure(
     change: () => void,
     goal: Goal,
@@ -225,12 +294,22 @@ export class LargeCluster {
     isHopeless = () => false,
   ): Promise<Measurement> {
     const from = Date.now()
-    const meter = new GossipMeter(membersOf(this.packs).length, () => usageSoFar(this.packs))
+    const { holdMs, onProgress } = this.#setup
+    const saturation = new SaturationMeter(performance.now(), this.#busyMs())
+    const meter = new GossipMeter(membersOf(this.packs).length, () => usageSoFar(this.packs, this.singles))
     change()
+    let [wrongAt, reportedAt] = [from, from]
     let hasGossipEnded: boolean
     do {
       await sleep(SAMPLE_INTERVAL_MS)
-      hasGossipEnded = meter.sample(goal.missing() === 0)
+      saturation.sample(performance.now(), this.#busyMs())
+      if (goal.missing() > 0) wrongAt = Date.now()
+      const isQuiet = meter.sample(goal.missing() === 0)
+      hasGossipEnded = holdMs === undefined ? isQuiet : Date.now() - wrongAt >= holdMs
+      if (Date.now() - reportedAt >= PROGRESS_INTERVAL_MS) {
+        reportedAt = Date.now()
+        onProgress(`after ${Math.round((reportedAt - from) / 1_000)} s, ${stateOf(goal)}`)
+      }
     } while (!isHopeless() && Date.now() - from < limitMs && (goal.missing() > 0 || !hasGossipEnded))
     const missing = goal.missing()
     const ms = Math.max(0, (missing === 0 ? goal.reachedAt() : Date.now()) - from)
@@ -240,6 +319,7 @@ export class LargeCluster {
       missingAt: goal.missingAt?.() ?? {},
       hasGossipEnded,
       usage: meter.usage(),
+      saturatedMs: saturation.saturatedMs,
       falseFailures: this.#lists.takeFalseFailures(),
     }
   }
@@ -262,7 +342,7 @@ export class LargeCluster {
     const number = this.#lists.add(kind)
     // On a shared loopback, the second byte keeps the clusters of two benchmarks apart.
     const ip = `127.${100 + (process.pid % 100)}.${Math.floor(number / HOSTS_PER_SUBNET)}.${(number % HOSTS_PER_SUBNET) + 1}`
-    const identity = this.#identityOf(number)
+    const identity = this.#setup.identityOf(number)
     this.#numbersByName.set(identity.name, number)
     this.#members.push({ number, ip, kind, ...identity })
     return this.#members[number]
@@ -280,6 +360,11 @@ export class LargeCluster {
     else if (type === 'left') this.#lists.recordLeave(observer, this.#numberOf(subject), at)
     else this.#lists.record(observer, this.#numberOf(subject), type === 'alive', at)
   }
+}
+
+function stateOf({ pending, missing }: Goal): string {
+  const state = missing() > 0 ? `${missing()} list entries are wrong` : 'all members have the result'
+  return pending?.() ?? state
 }
 
 /** The packs take turns, and a small one has its turns spread over the whole time. */

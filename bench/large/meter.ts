@@ -8,6 +8,8 @@ import { type Kind, membersOf, type Pack } from './pack.ts'
 export interface Usage extends Traffic {
   ms: number
   cpuMs: number
+  /** The mean CPU time of the members that have their own process; NaN if none is measured. */
+  ownProcessCpuMs: number
 }
 
 /** The means of the idle members of one kind that share their processes, or that do not. */
@@ -70,6 +72,7 @@ export class GossipMeter {
     return {
       ms: since('ms'),
       cpuMs: since('cpuMs'),
+      ownProcessCpuMs: since('ownProcessCpuMs'),
       datagrams: since('datagrams'),
       connections: since('connections'),
       bytes: since('bytes'),
@@ -77,9 +80,13 @@ export class GossipMeter {
   }
 }
 
-export function usageSoFar(packs: readonly Pack[]): Usage {
-  const cpuMs = packs.reduce((sum, { pid }) => sum + cpuOf(pid) / 1_000, 0)
-  return { ms: performance.now(), cpuMs, ...trafficSoFar() }
+export function usageSoFar(packs: readonly Pack[], singles: readonly Pack[]): Usage {
+  const cpuMsByPack = new Map(packs.map((pack) => [pack, cpuOf(pack.pid) / 1_000]))
+  const cpuMsOf = (group: readonly Pack[]) =>
+    group.reduce((sum, pack) => sum + (cpuMsByPack.get(pack) ?? 0), 0)
+  const running = singles.filter((pack) => cpuMsByPack.has(pack))
+  const ownProcessCpuMs = cpuMsOf(running) / running.length
+  return { ms: performance.now(), cpuMs: cpuMsOf(packs), ownProcessCpuMs, ...trafficSoFar() }
 }
 
 export async function measureIdle(packs: readonly Pack[], ms: number): Promise<IdleCost[]> {

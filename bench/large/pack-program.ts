@@ -7,6 +7,10 @@ const FLUSH_INTERVAL_MS = 50
 const PAYLOAD = 'x'.repeat(32)
 
 const addresses = process.argv.slice(2)
+const network =
+  process.env.PACK_IS_CUTTABLE === 'true'
+    ? new (await import('./cuttable-network.ts')).CuttableNetwork()
+    : undefined
 const members = new Map<string, Cluster>()
 let output = ''
 
@@ -21,11 +25,13 @@ function flush(): void {
 }
 
 async function start(name: string, ip: string, tags: string): Promise<void> {
-  const threads = addresses.length === 1 ? 'per-actor' : 'none'
+  // A transport that is an object runs on the main thread.
+  const threads = addresses.length === 1 && network === undefined ? 'per-actor' : 'none'
   const member = await PackedCluster.create({
     nodeName: name,
     bind: `${ip}:7946`,
     threads,
+    transport: network?.transport(ip),
     tags: JSON.parse(tags),
   })
   for (const [type, kind] of [
@@ -49,6 +55,12 @@ async function leave(name: string): Promise<void> {
   await member?.shutdown()
 }
 
+async function stop(name: string): Promise<void> {
+  const member = members.get(name)
+  members.delete(name)
+  await member?.shutdown()
+}
+
 for (const [name, ip, tags] of addresses.map((address) => address.split('@'))) await start(name, ip, tags)
 report('ready', '-', '-')
 
@@ -58,6 +70,9 @@ for await (const line of createInterface({ input: process.stdin })) {
   if (order === 'event') void member?.userEvent(argument, PAYLOAD)
   else if (order === 'start') void start(name, argument, tags).then(() => report('started', name, 'yes'))
   else if (order === 'leave') void leave(name)
+  else if (order === 'stop') void stop(name)
+  else if (order === 'cut') network?.cut(argument.split(','))
+  else if (order === 'heal') network?.heal()
   else {
     void member?.join([argument]).then(
       () => report('joined', name, 'yes'),

@@ -7,6 +7,7 @@
  *     output:  ready - - TIME               started|joined NAME yes|no TIME
  *              event NAME EVENT TIME        alive|failed|left NAME OTHER TIME
  *
+ * Folkmoot's program also takes `stop NAME`, and with a cuttable network `cut - IP,...` and `heal`.
  * The output is batched, so each line has the time of the wall clock in milliseconds.
  */
 import { type ChildProcessByStdio, spawn } from 'node:child_process'
@@ -28,6 +29,12 @@ export interface Member extends Identity {
   readonly kind: Kind
 }
 
+/** What can partition a cluster: the kernel's firewall, which needs root, or the members' transport. */
+export type Cutter = 'firewall' | 'transport' | 'none'
+
+/** The machine has refused or ended a process, which says nothing about the system in it. */
+export class MachineLimit extends Error {}
+
 export type OnLine = (kind: string, observer: string, subject: string, at: number) => void
 
 /** The firewall finds the connections of a pack by its group ID. */
@@ -39,6 +46,8 @@ export class Pack {
   readonly kind: Kind
   members: readonly Member[]
   readonly gid: number | undefined
+  /** Why the process has ended, unless `kill()` has ended it. */
+  failure: Error | undefined
   readonly #child: ChildProcessByStdio<Writable, Readable, null>
   readonly #ready: Promise<void>
   /** Receives the result of each member's last order, by its name. */
@@ -47,18 +56,19 @@ export class Pack {
   private constructor(
     members: readonly Member[],
     [program, ...args]: string[],
-    hasFirewall: boolean,
+    cutter: Cutter,
     onLine: OnLine,
   ) {
     const [{ kind }] = members
     this.kind = kind
-    this.gid = hasFirewall ? ++lastGid : undefined
+    this.gid = cutter === 'firewall' ? ++lastGid : undefined
     this.members = members
     const addresses = members.map(({ name, ip, tags }) => `${name}@${ip}@${JSON.stringify(tags)}`)
     const child = spawn(program, [...args, ...addresses], {
       gid: this.gid,
       env: {
         ...process.env,
+        PACK_IS_CUTTABLE: String(cutter === 'transport'),
         ...(kind === 'previous' && { FOLKMOOT_LIBRARY: releasedLibrary(PREVIOUS_RELEASE) }),
       },
       stdio: ['pipe', 'pipe', 'inherit'],
@@ -68,10 +78,18 @@ export class Pack {
     // An order may be on its way when the process is killed.
     child.stdin.on('error', () => undefined)
     this.#ready = new Promise((resolve, reject) => {
+      child.once('error', ({ message }) =>
+        reject(new MachineLimit(`this machine could not start a process of ${kind}: ${message}`)),
+      )
       child.once('exit', (code, signal) => {
-        const ended = `a process of ${kind} ended with ${signal ?? code}`
-        if (!child.killed) console.error(ended)
-        reject(new Error(ended))
+        const ended = `a process of ${kind} ended with ${signal ?? `status ${code}`}`
+        if (child.killed) return reject(new Error(ended))
+        // The kernel sends the first signal when memory runs out, and V8 the second.
+        const isMemory = signal === 'SIGKILL' || signal === 'SIGABRT'
+        this.failure = isMemory
+          ? new MachineLimit(`${ended}, probably because this machine ran out of memory`)
+          : new Error(ended)
+        reject(isMemory ? this.failure : new MachineLimit(`${ended} before its members were listening`))
       })
       createInterface({ input: child.stdout }).on('line', (line) => {
         const [type, observer, subject, at] = line.split(' ')
@@ -83,12 +101,12 @@ export class Pack {
   }
 
   /** All members must be of one kind. */
-  static async start(members: readonly Member[], hasFirewall: boolean, onLine: OnLine): Promise<Pack> {
+  static async start(members: readonly Member[], cutter: Cutter, onLine: OnLine): Promise<Pack> {
     const command =
       members[0].kind === 'Serf'
         ? [await goProgram('pack/main.go')]
         : [process.execPath, join(import.meta.dirname, 'pack-program.js')]
-    const pack = new Pack(members, command, hasFirewall, onLine)
+    const pack = new Pack(members, command, cutter, onLine)
     await pack.#ready
     return pack
   }
@@ -108,10 +126,16 @@ export class Pack {
     await this.#ask('start', member.name, `${member.ip} ${JSON.stringify(member.tags)}`)
   }
 
-  /** The member begins to leave the cluster, and then shuts down. */
-  leave(member: Member): void {
+  /** The member shuts down, after it has left the cluster or without a word. */
+  end(member: Member, how: 'leave' | 'stop'): void {
     this.members = this.members.filter((other) => other !== member)
-    this.#child.stdin.write(`leave ${member.name}\n`)
+    this.#child.stdin.write(`${how} ${member.name}\n`)
+  }
+
+  /** Cuts the transport to these members. Returns the function that ends this. */
+  cutFrom(others: readonly Member[]): () => void {
+    this.#child.stdin.write(`cut - ${others.map(({ ip }) => ip)}\n`)
+    return () => this.#child.stdin.write('heal\n')
   }
 
   /** Its first member sends a user event. */

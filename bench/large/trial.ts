@@ -2,17 +2,18 @@
  * One large cluster, from its first join through the chosen scenarios, in a process and network
  * namespace of its own: `node trial.js own|shared ORDER` prints the result.
  */
-import { availableParallelism } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { messageOf } from '../../src/util/error-text.ts'
 import { hasOwnNetwork, runInOwnNetwork, trafficSoFar } from '../../test/support/processes/own-network.ts'
 import { PREVIOUS_RELEASE, releasedFolder } from '../../test/support/released.ts'
 import type { Context } from '../../test/support/report/report.ts'
 import { hasSerfLibrary } from '../members/serf-library-process.ts'
+import { packSizes, SINGLE_PROCESSES } from './capacity.ts'
 import { hasFirewall } from './firewall.ts'
 import { podIdentity, shortIdentity } from './identities.ts'
-import { type Formation, LargeCluster, type Measurement } from './large-cluster.ts'
+import { type Churn, type Formation, LargeCluster, type Measurement } from './large-cluster.ts'
 import { type IdleCost, measureIdle } from './meter.ts'
-import type { Kind, Pack } from './pack.ts'
+import { type Kind, MachineLimit, type Pack } from './pack.ts'
 import { MIN_SETTLE_MS, waitForRest } from './rest.ts'
 
 /** The kinds of members in each system, in equal shares. The seed is of the first kind. */
@@ -33,6 +34,7 @@ export const LIMITS_MS = {
   event: 6_000,
   crash: 30_000,
   newcomer: 10_000,
+  deploy: 60_000,
   unreachable: 30_000,
   isolated: 90_000,
   partition: 60_000,
@@ -53,7 +55,15 @@ export interface TrialOrder {
   /** The tries of `event`, and up to `SINGLE_PROCESSES` tries of `crash` and `newcomer`. */
   repeats: number
   idleMs: number
-  partitionMs: number
+  /** Undefined: the partition heals as soon as all members have detected it. */
+  partitionMs: number | undefined
+  /** Replaces `DEPLOY`. */
+  churn?: Churn
+  /**
+   * For a run that only judges, with Folkmoot alone. The members' transport makes the partition, and
+   * a scenario ends when its result has stood for this time, although gossip may go on.
+   */
+  holdMs?: number
   /** Replaces all of `LIMITS_MS`. */
   limitMs: number | undefined
 }
@@ -67,12 +77,12 @@ export interface Trial {
   measurements: (Measurement & { scenario: Scenario; subject?: Kind | undefined })[]
 }
 
-/** The members that have their own process, besides the seed. */
-const SINGLE_PROCESSES = 3
-/** Each half of a partition needs a pack of each kind. */
-const PACKS_STEP = 4
-/** Each pack needs two members. */
-export const MIN_MEMBERS = 1 + SINGLE_PROCESSES + 2 * PACKS_STEP
+interface Failure {
+  reason: string
+  isMachineLimit: boolean
+}
+
+export const DEPLOY: Churn = { replacements: 10, intervalMs: 1_000 }
 const REPAIR_LIMIT_MS = 20_000
 /** Folkmoot would take closer crashes for a mass failure. */
 const CRASH_INTERVAL_MS = 6_000
@@ -116,10 +126,11 @@ export function expectedSeconds(orders: readonly TrialOrder[]): number {
       event: 3 * repeats,
       crash: singles * (system === 'Serf' ? 14 : 6),
       newcomer: 4 * singles,
+      deploy: ((order.churn ?? DEPLOY).replacements * DEPLOY.intervalMs) / 1_000 + 10,
       unreachable: 15,
       isolated: 60,
       partition: scenarios.includes('heal') ? 0 : 35,
-      heal: order.partitionMs / 1_000 + 15,
+      heal: (order.partitionMs ?? 30_000) / 1_000 + 15,
       replace: members / replacementRate(joinsPerSecond) + 15,
     }
     const formation = 8 + members / (scenarios.includes('burst') ? 20 : joinsPerSecond)
@@ -129,19 +140,18 @@ export function expectedSeconds(orders: readonly TrialOrder[]): number {
 }
 
 export async function runTrial(order: TrialOrder): Promise<Trial> {
-  const firewall = hasFirewall() ? 'firewall' : 'none'
-  const output = await runInOwnNetwork(import.meta.filename, [JSON.stringify(order), firewall])
+  const output = await runInOwnNetwork(import.meta.filename, [JSON.stringify(order), String(hasFirewall())])
   // On a shared loopback, the kernel's counters include other programs.
   const isUnknown = (key: string) => !hasOwnNetwork() && ['datagrams', 'connections', 'bytes'].includes(key)
-  return JSON.parse(output, (key, value) => (isUnknown(key) ? Number.NaN : value))
+  const result: Trial | Failure = JSON.parse(output, (key, value) =>
+    isUnknown(key) ? Number.NaN : (value ?? Number.NaN),
+  )
+  if ('reason' in result) throw new (result.isMachineLimit ? MachineLimit : Error)(result.reason)
+  return result
 }
 
-/** Divides the members evenly among about one pack for each core. */
-function packSizes(members: number): number[] {
-  const steps = Math.floor(Math.min(availableParallelism(), members / 2) / PACKS_STEP)
-  const packs = PACKS_STEP * Math.max(1, steps)
-  return Array.from({ length: packs }, (_, i) => Math.ceil((members - i) / packs))
-}
+/** The scenario that the progress lines are about. */
+let current: Scenario = 'join'
 
 async function play(cluster: LargeCluster, order: TrialOrder, isOwnNetwork: boolean): Promise<Trial> {
   const { scenarios, repeats } = order
@@ -149,9 +159,12 @@ async function play(cluster: LargeCluster, order: TrialOrder, isOwnNetwork: bool
   const start = (sizes: number[]) => cluster.start(sizes.map((size, i) => [kinds[i % kinds.length], size]))
   const limit = (scenario: Scenario) => order.limitMs ?? LIMITS_MS[scenario]
   const [seed, ...singles] = await start(Array(1 + SINGLE_PROCESSES).fill(1))
-  const packs = await start(packSizes(order.members - 1 - SINGLE_PROCESSES))
+  const packs = await start(packSizes(order.members))
+  // The seed is left out, since it serves every join.
+  if (kinds.length === 1) cluster.singles = singles
 
   const first = scenarios.includes('burst') ? 'burst' : 'join'
+  current = first
   const intervalMs = first === 'burst' ? 0 : 1_000 / order.joinsPerSecond
   const formation = await cluster.join([...singles, ...packs], seed, intervalMs, limit(first))
   const trial: Trial = { formation, isAbandoned: formation.hasCollapsed, idle: [], measurements: [] }
@@ -168,6 +181,7 @@ async function play(cluster: LargeCluster, order: TrialOrder, isOwnNetwork: bool
   /** Runs `measure` if the scenario was chosen, and if the cluster comes to rest. */
   const atRest = async (scenario: Scenario, measure: () => Promise<void>) => {
     if (!scenarios.includes(scenario) || trial.isAbandoned) return
+    current = scenario
     if (!isAtRest(last)) last = await cluster.repair(Math.max(REPAIR_LIMIT_MS, order.limitMs ?? 0))
     trial.isAbandoned = !isAtRest(last)
     if (trial.isAbandoned) return
@@ -196,6 +210,9 @@ async function play(cluster: LargeCluster, order: TrialOrder, isOwnNetwork: bool
       const [newcomer] = await cluster.start([[kind, 1]])
       record('newcomer', await cluster.join([newcomer], seed, 0, limit('newcomer')), newcomer)
     })
+  await atRest('deploy', async () =>
+    record('deploy', await cluster.churn(packs, seed, order.churn ?? DEPLOY, limit('deploy'))),
+  )
   await atRest('unreachable', async () =>
     record('unreachable', await cluster.isolate(seed, 'others', limit('unreachable')), seed),
   )
@@ -208,14 +225,16 @@ async function play(cluster: LargeCluster, order: TrialOrder, isOwnNetwork: bool
   const isHealed = scenarios.includes('heal')
   await atRest(isHealed ? 'heal' : 'partition', async () => {
     const side = [...packs.slice(packs.length / 2), ...singles.slice(1)]
-    const healsAt = Date.now() + order.partitionMs
+    const healsAt = Date.now() + (order.partitionMs ?? 0)
+    current = 'partition'
     const { detection, heal } = await cluster.partition(
       side.filter((pack) => cluster.packs.includes(pack)),
-      isHealed ? order.partitionMs : limit('partition'),
+      (isHealed ? order.partitionMs : undefined) ?? limit('partition'),
     )
     record('partition', detection)
     if (!isHealed) return
     await sleep(Math.max(0, healsAt - Date.now()))
+    current = 'heal'
     record('heal', await heal(limit('heal')))
   })
   await atRest('replace', async () =>
@@ -227,12 +246,23 @@ async function play(cluster: LargeCluster, order: TrialOrder, isOwnNetwork: bool
   return trial
 }
 
-const [, script, loopback, orderJson, firewall] = process.argv
+const [, script, loopback, orderJson, canUseFirewall] = process.argv
 if (script === import.meta.filename) {
   const order: TrialOrder = JSON.parse(orderJson)
   const identityOf = order.scenarios.includes('replace') ? podIdentity : shortIdentity
-  const cluster = new LargeCluster(loopback === 'own' && firewall === 'firewall', identityOf)
-  const trial = await play(cluster, order, loopback === 'own')
+  const firewall = loopback === 'own' && canUseFirewall === 'true' ? 'firewall' : 'none'
+  const cluster = new LargeCluster({
+    identityOf,
+    cutter: order.holdMs === undefined ? firewall : 'transport',
+    holdMs: order.holdMs,
+    onProgress: (line) => console.error(`  ${current}: ${line}`),
+  })
+  const trial = await play(cluster, order, loopback === 'own').catch(
+    (error: unknown): Failure => ({
+      reason: messageOf(error),
+      isMachineLimit: error instanceof MachineLimit,
+    }),
+  )
   await cluster.end()
   process.stdout.write(JSON.stringify(trial), () => process.exit(0))
 }

@@ -4,16 +4,17 @@ import { LAN } from '../../src/options/defaults.ts'
 import type { Cell, Context, SectionResult, Table } from '../../test/support/report/report.ts'
 import { formatCell, formatNumber, spreadOf } from '../../test/support/report/statistics.ts'
 import { checkNames } from '../../test/support/usage.ts'
+import { MIN_MEMBERS } from '../large/capacity.ts'
 import { completionCell, gossipEndCell } from '../large/cells.ts'
 import { hasFirewall } from '../large/firewall.ts'
 import type { Measurement } from '../large/large-cluster.ts'
 import type { Kind } from '../large/pack.ts'
 import {
   chooseSystems,
+  DEPLOY,
   defaultJoinRate,
   expectedSeconds,
   LIMITS_MS,
-  MIN_MEMBERS,
   replacementRate,
   runTrial,
   type Scenario,
@@ -21,6 +22,7 @@ import {
   type Trial,
   type TrialOrder,
 } from '../large/trial.ts'
+import { verdictOn } from '../large/verdict.ts'
 
 type Run = Trial & { order: TrialOrder }
 type Row = Record<string, Cell>
@@ -40,6 +42,9 @@ const DEFAULT_SCENARIOS: readonly Scenario[] = [
   'replace',
 ]
 const FIREWALL_SCENARIOS: readonly Scenario[] = ['unreachable', 'isolated', 'partition', 'heal']
+/** In these, the members with their own process only follow the news. */
+const OWN_PROCESS_SCENARIOS: readonly Scenario[] = ['join', 'burst', 'deploy']
+const OWN_PROCESS_CPU = 'CPU of one own process, ms'
 
 const TITLES: Record<Scenario, (order: TrialOrder) => string> = {
   join: ({ joinsPerSecond }) => `all join, ${joinsPerSecond} a second`,
@@ -48,10 +53,11 @@ const TITLES: Record<Scenario, (order: TrialOrder) => string> = {
   event: () => 'a user event',
   crash: () => 'a process is killed',
   newcomer: () => 'one more member joins',
+  deploy: () => `${DEPLOY.replacements} members are replaced, one a second`,
   unreachable: () => 'a member becomes unreachable',
   isolated: () => 'one member loses all others',
   partition: () => 'each half loses the other',
-  heal: ({ partitionMs }) => `a partition heals after ${partitionMs / 1_000} s`,
+  heal: ({ partitionMs = 0 }) => `a partition heals after ${partitionMs / 1_000} s`,
   replace: ({ joinsPerSecond }) =>
     `all are replaced, ${formatNumber(replacementRate(joinsPerSecond))} a second`,
 }
@@ -71,7 +77,7 @@ function forEachKind(cellsOf: (kind: Kind) => Row): Row {
   return { ...cellsOf('Folkmoot'), ...cellsOf('Serf'), ...cellsOf('previous') }
 }
 
-function measurementCells(tries: readonly Measurement[]): Row {
+function measurementCells(scenario: Scenario, tries: readonly Measurement[]): Row {
   const spread = (of: (one: Measurement) => number) => spreadOf(tries.map(of))
   const counted = (heading: string, of: (one: Measurement) => number | undefined) =>
     optional(
@@ -82,6 +88,9 @@ function measurementCells(tries: readonly Measurement[]): Row {
     'complete, s': completionCell(tries),
     'gossip ends, s': gossipEndCell(tries),
     'CPU, s': spread(({ usage }) => usage.cpuMs / 1_000),
+    ...(OWN_PROCESS_SCENARIOS.includes(scenario) &&
+      counted(OWN_PROCESS_CPU, ({ usage }) => usage.ownProcessCpuMs)),
+    ...counted('saturated, s', ({ saturatedMs }) => saturatedMs / 1_000),
     datagrams: spread(({ usage }) => usage.datagrams),
     connections: spread(({ usage }) => usage.connections),
     MB: spread(({ usage }) => usage.bytes / 1e6),
@@ -141,7 +150,7 @@ function rowsOf(scenario: Scenario, system: string, runs: readonly Run[]): Row[]
   ).map(([name, tries]) => ({
     system: name,
     tries: tries.length,
-    ...measurementCells(tries),
+    ...measurementCells(scenario, tries),
     ...(isFormation && formationCells(runs.filter(({ measurements }) => measurements.some(has)))),
   }))
 }
@@ -175,24 +184,43 @@ function tablesOf(runs: readonly Run[]): Table[] {
 }
 
 function summaryOf({ title, rows }: Table): Row[] {
-  const bySystem = (column: string) => Object.fromEntries(rows.map((row) => [row.system, row[column]]))
+  const bySystem = (column: string) => Object.fromEntries(rows.map((row) => [row.system, row[column] ?? '']))
   if (!rows.some((row) => 'complete, s' in row)) return []
   return [
     { measurement: `${title}, s`, ...bySystem('complete, s') },
+    ...(rows.some((row) => OWN_PROCESS_CPU in row)
+      ? [{ measurement: `${title}, ${OWN_PROCESS_CPU}`, ...bySystem(OWN_PROCESS_CPU) }]
+      : []),
     ...(rows.some((row) => formatCell(row['falsely failed']) !== '0')
       ? [{ measurement: `${title}, falsely failed`, ...bySystem('falsely failed') }]
       : []),
   ]
 }
 
+function verdictTable(runs: readonly Run[]): Table {
+  const verdictsOf = (tries: readonly Run[]) =>
+    [...new Set(tries.map((run) => verdictOn(run.measurements, run.isAbandoned)))].join('; ')
+  return {
+    title: 'Verdict',
+    rows: groupBy(runs, ({ order }) => clusterTitle(order)).map(([title, alike]) => ({
+      measurement: title,
+      ...Object.fromEntries(
+        groupBy(alike, ({ order }) => order.system).map(([system, tries]) => [system, verdictsOf(tries)]),
+      ),
+    })),
+    note: 'A cluster has held if every member had each result within the limit, and none was falsely failed. On saturated cores, the times are longer than with a host for each member, and a fault can be due to this machine.',
+  }
+}
+
 function resultOf(runs: readonly Run[]): SectionResult {
   const tables = groupBy(runs, ({ order }) => clusterTitle(order)).flatMap(([, alike]) => tablesOf(alike))
+  const verdicts = verdictTable(runs)
   return {
     title: 'Large clusters',
     method:
-      'Live members on real sockets join a seed in its own process, at a fixed rate or at once. "Complete" is the time until every member has the result, and ">" marks a try that reached its limit. CPU time and traffic are totals of all members until then, and until gossip has ended. A member is falsely failed if one that can reach it reports it as failed.',
-    tables,
-    summary: tables.flatMap(summaryOf),
+      'Live members on real sockets join a seed in its own process, at a fixed rate or at once. "Complete" is the time until every member has the result, and ">" marks a try that reached its limit. CPU time and traffic are totals of all members until then, and until gossip has ended. A member is falsely failed if one that can reach it reports it as failed. Most members share their process with others, so "CPU of one own process" shows what a member costs in a real service. "Saturated" is the time in which a process had more work than it got CPU time for.',
+    tables: [...tables, verdicts],
+    summary: [...verdicts.rows, ...tables.flatMap(summaryOf)],
     plots: [],
   }
 }
@@ -211,7 +239,7 @@ function ordersOf(context: Context): TrialOrder[] {
   const ordersAt = (members: number, groups: readonly Scenario[][]): TrialOrder[] => {
     const shared = {
       members,
-      repeats: scope.repeats,
+      repeats: context.repeats ?? scope.repeats,
       joinsPerSecond: context.joinsPerSecond ?? defaultJoinRate(members),
       // Members that start together have their push/pulls together, so only a whole period is fair.
       idleMs: scope === QUICK ? QUICK_IDLE_MS : pushPullPeriod(LAN.pushPullInterval, members),
@@ -242,8 +270,9 @@ export async function run(context: Context): Promise<SectionResult> {
     const trial = await runTrial(order)
     runs.push({ ...trial, order })
     context.keep?.(resultOf(runs))
-    for (const [scenario, tries] of groupBy(trial.measurements, (one) => one.scenario)) {
-      const cells = Object.entries(measurementCells(tries))
+    for (const [, tries] of groupBy(trial.measurements, (one) => one.scenario)) {
+      const [{ scenario }] = tries
+      const cells = Object.entries(measurementCells(scenario, tries))
       context.log(
         `  ${scenario}: ${cells.map(([heading, cell]) => `${heading} = ${formatCell(cell)}`).join('; ')}`,
       )

@@ -4,12 +4,12 @@ import { LAN } from '../../src/options/defaults.ts'
 import type { Cell, Context, Plot, SectionResult } from '../../test/support/report/report.ts'
 import { formatNumber, spreadOf } from '../../test/support/report/statistics.ts'
 import { checkNames } from '../../test/support/usage.ts'
+import { MIN_MEMBERS } from '../large/capacity.ts'
 import { completionCell } from '../large/cells.ts'
 import {
   chooseSystems,
   defaultJoinRate,
   expectedSeconds,
-  MIN_MEMBERS,
   runTrial,
   type Scenario,
   SYSTEMS,

@@ -186,7 +186,7 @@ export class World {
 
   /**
    * Starts a cluster whose members know each other. It is at rest after a second. This is for sizes
-   * at which joins would take longer than the experiment: from 512 to 16,384 members, which is the
+   * at which joins would take longer than the experiment, up to 16,384 members, which is the
    * limit for new members from an unknown address.
    */
   preformedPool(count: number): SimulatedNode[] {

@@ -19,6 +19,7 @@ describe('large clusters', { concurrency: true, skip }, () => {
   test('a mixed cluster has a time and counts in each scenario', async () => {
     const rows = ['join', 'crash', 'newcomer', 'partition']
     const { tables } = await large.run({ ...QUICK, systems: ['mixed'], rows })
+    assert.equal(tables.pop()?.title, 'Verdict')
     assert.equal(tables.length, rows.length)
     for (const { title, rows } of tables)
       for (const column of ['complete, s', 'CPU, s', 'datagrams'])

@@ -7,7 +7,7 @@ const [IDLE, BUSY] = [2 * MEMBERS, 20 * MEMBERS]
 
 /** The seconds that a meter counts, given the datagrams of each second. */
 function countedSeconds(datagramsPerSecond: number[], goalSecond: number): number {
-  const totals = { ms: 0, cpuMs: 0, datagrams: 0, connections: 0, bytes: 0 }
+  const totals = { ms: 0, cpuMs: 0, ownProcessCpuMs: 0, datagrams: 0, connections: 0, bytes: 0 }
   const meter = new GossipMeter(MEMBERS, () => ({ ...totals }))
   for (const datagrams of datagramsPerSecond) {
     totals.ms += 1_000

@@ -29,6 +29,8 @@ export interface PlayOptions {
   duration: number | undefined
   /** The number of faults, for scenarios that count them. */
   steps?: number | undefined
+  /** The number of members, for scenarios that leave it open. */
+  size?: number | undefined
   /** Namespaces with a firewall, or the loopback of this machine. */
   network: 'namespaces' | 'loopback'
   /** A built checkout, for scenarios that run the packed package. Default: the compiled sources. */
@@ -40,7 +42,7 @@ export const networkHere: PlayOptions['network'] = hasFirewalls ? 'namespaces' :
 /** Gives undefined if the scenario needs a firewall and has none. */
 export async function play(
   scenario: Scenario,
-  { seed, duration, steps, network, build }: PlayOptions,
+  { seed, duration, steps, size, network, build }: PlayOptions,
 ): Promise<ScenarioResult | undefined> {
   const { name, needsFirewall, needsCgroups, machines, hasFixedDuration } = scenario
   if (needsFirewall && network === 'loopback') return undefined
@@ -62,12 +64,14 @@ export async function play(
         seed,
         duration: hasFixedDuration ? scenario.duration : (duration ?? scenario.duration),
         steps,
+        size,
         folder,
         build,
         hasSerf: serfVersion() !== undefined,
         ...prepared,
       },
       prepared.bridge,
+      scenario.timesAt?.(size).longestMs ?? 0,
     )
   } finally {
     end()
@@ -100,7 +104,7 @@ function killAllIn(namespace: string): void {
   }
 }
 
-function playInProcess(order: PlayOrder, namespace: string): Promise<ScenarioResult> {
+function playInProcess(order: PlayOrder, namespace: string, extraMs: number): Promise<ScenarioResult> {
   const [execPath, ...execArgv] = [...inNamespace(namespace), process.execPath]
   const child = fork(PROGRAM, [], { execPath, execArgv })
   killAtExit(child)
@@ -116,7 +120,7 @@ function playInProcess(order: PlayOrder, namespace: string): Promise<ScenarioRes
         setTimeout(() => child.kill('SIGKILL'), TIME_TO_CLEAR_UP).unref()
         fail('it did not end by itself')
       },
-      2 * order.duration + (order.steps ?? 0) * MAX_STEP_MS + MORE_TIME,
+      2 * order.duration + (order.steps ?? 0) * MAX_STEP_MS + MORE_TIME + extraMs,
     )
     let result: ScenarioResult | undefined
     child.once('message', (message: ScenarioResult) => {

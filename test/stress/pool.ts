@@ -38,6 +38,8 @@ export interface Scenario {
   duration: number
   /** Whether the command line cannot change that. */
   hasFixedDuration?: true
+  /** For a scenario that takes `--members`: how long it takes besides its faults, and the longest. */
+  timesAt?(members: number | undefined): { expectedMs: number; longestMs: number }
   play(pool: StressPool): Promise<void>
 }
 
@@ -63,6 +65,8 @@ export interface StressPoolOptions {
   random: SeededRandom
   /** The number of faults, for scenarios that count them. */
   steps?: number | undefined
+  /** The size of the cluster, for scenarios that leave it open. */
+  size?: number | undefined
   /** How long the faults last, in milliseconds. */
   duration: number
   /** The caller deletes it. */
@@ -119,6 +123,10 @@ export class StressPool {
 
   get steps(): number | undefined {
     return this.#options.steps
+  }
+
+  get size(): number | undefined {
+    return this.#options.size
   }
 
   get build(): string | undefined {

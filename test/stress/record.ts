@@ -69,7 +69,7 @@ export interface MemorySeries {
 export interface Check {
   what: string
   measured: string
-  outcome: 'met' | 'not met'
+  outcome: 'met' | 'not met' | 'not judged'
 }
 
 /** How the cluster came to one view after the faults had ended. */
@@ -119,6 +119,10 @@ export class RunRecord {
   readonly checks: Check[] = []
   /** False for a scenario that disturbs no member, and so has no recovery. */
   hasFaults = true
+  /** False for a scenario whose members do not report their errors. */
+  hasErrorLog = true
+  /** Why the machine was too small for a verdict, if it was. */
+  inconclusive: string | undefined
   recoveries: Recovery[] = []
   readonly memory = new Map<string, MemorySeries>()
 

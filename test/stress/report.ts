@@ -9,12 +9,16 @@ import { type Verdict, verdictsOf } from './verdicts.ts'
 
 const MIB = 2 ** 20
 const MINUTE = 60_000
+const FIGURES_NOTE =
+  'Suspicions: begun by Folkmoot; they show that the faults had an effect. Declared failed: rightly or not. Heard by: the share of the members that heard an event. Some scenarios send more events than gossip can carry, and some have two separate clusters. A scenario with empty cells starts its own members, and its figures are in its rules below.'
 
 export interface ScenarioResult {
   name: string
   seed: number
   seconds: number
   verdicts: Verdict[]
+  /** Why the machine was too small for a verdict, if it was. */
+  inconclusive?: string
   /** For the table. */
   numbers: Record<string, number>
   memory: MemorySeries[]
@@ -37,6 +41,7 @@ export function scenarioResult(
     seed,
     seconds: Math.round(seconds),
     verdicts: verdictsOf(record),
+    ...(record.inconclusive !== undefined && { inconclusive: record.inconclusive }),
     numbers: {
       members: members.size,
       suspicions: [...record.suspicions.values()].reduce((sum, count) => sum + count, 0),
@@ -91,12 +96,22 @@ function wordOf(verdict: Verdict['verdict']): string {
   return verdict === 'not met' ? 'NOT MET' : verdict
 }
 
+export function outcomeOf(result: ScenarioResult): string {
+  if (isMet([result])) return 'met'
+  return isInconclusive(result) ? `not judged, because ${result.inconclusive}` : 'NOT MET'
+}
+
+export function isInconclusive({ inconclusive, verdicts }: ScenarioResult): boolean {
+  return inconclusive !== undefined && verdicts.every(({ verdict }) => verdict !== 'not met')
+}
+
 /** Whether a run ends with status 0. A scenario that judged nothing has shown nothing. */
 export function isMet(results: readonly ScenarioResult[]): boolean {
   return (
     results.length > 0 &&
     results.every(
-      ({ verdicts }) =>
+      ({ verdicts, inconclusive }) =>
+        inconclusive === undefined &&
         verdicts.some(({ verdict }) => verdict === 'met') &&
         verdicts.every(({ verdict }) => verdict !== 'not met'),
     )
@@ -104,27 +119,29 @@ export function isMet(results: readonly ScenarioResult[]): boolean {
 }
 
 export function summaryOf(results: readonly ScenarioResult[]): Result {
+  const hasFigures = results.some(({ numbers }) => numbers.members > 0)
   return {
     name: 'stress',
     title: 'Stress',
     method:
-      'Each scenario mixes Folkmoot and Serf agents, in network namespaces of its own if there is root. A failure is false if the member was neither killed, frozen nor cut off from the one that declared it. Listeners in every member count events. All are asked for their members four times a second.',
+      'Most scenarios mix Folkmoot and Serf agents, in network namespaces of their own if there is root. A failure is false if the member was neither killed, frozen nor cut off from the one that declared it.',
     tables: [
       {
         title: 'Scenarios',
-        rows: results.map(({ name, seconds, verdicts, numbers, seed }) => ({
-          scenario: name,
-          verdict: verdicts.some(({ verdict }) => verdict === 'not met') ? 'NOT MET' : 'met',
-          'took, s': seconds,
-          ...Object.fromEntries(
-            Object.entries(numbers).map(([key, value]) => [
-              key,
-              numbers.members > 0 && Number.isFinite(value) ? value : '',
-            ]),
-          ),
-          seed: String(seed),
+        rows: results.map((result) => ({
+          scenario: result.name,
+          verdict: outcomeOf(result),
+          'took, s': result.seconds,
+          ...(hasFigures &&
+            Object.fromEntries(
+              Object.entries(result.numbers).map(([key, value]) => [
+                key,
+                result.numbers.members > 0 && Number.isFinite(value) ? value : '',
+              ]),
+            )),
+          seed: String(result.seed),
         })),
-        note: 'Suspicions: begun by Folkmoot; they show that the faults had an effect. Declared failed: rightly or not. Heard by: the share of the members that heard an event. Some scenarios send more events than gossip can carry, and some have two separate clusters. A scenario with empty cells starts its own members, and its figures are in its rules below.',
+        note: hasFigures ? FIGURES_NOTE : '',
       },
     ],
     plots: [],

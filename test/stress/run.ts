@@ -4,6 +4,7 @@ import '../support/system-path.ts'
 import { randomInt } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
+import { checkCapacity, MIN_MEMBERS } from '../../bench/large/capacity.ts'
 import { parseDuration } from '../../src/util/durations.ts'
 import { emptyReport, writeReport } from '../support/report/files.ts'
 import { serfVersion } from '../support/report/machine.ts'
@@ -11,13 +12,20 @@ import { Progress } from '../support/report/progress.ts'
 import { folkmootVersion } from '../support/report/version.ts'
 import { Usage, wholeNumber } from '../support/usage.ts'
 import type { Scenario } from './pool.ts'
-import { isMet, resultOf, rulesOf, type ScenarioResult, summaryOf } from './report.ts'
+import {
+  isInconclusive,
+  isMet,
+  outcomeOf,
+  resultOf,
+  rulesOf,
+  type ScenarioResult,
+  summaryOf,
+} from './report.ts'
 
 const root = join(import.meta.dirname, '..', '..', '..')
 const HEADING = {
   title: 'Folkmoot under stress',
-  introduction:
-    'Members of Folkmoot and Serf agents, each in a process. A scenario is met if all of its verdicts are.',
+  introduction: 'Real members meet faults, scenario by scenario. A scenario is met if all of its rules are.',
 }
 const NANOSECONDS = 1_000_000n
 /** One scenario for each kind of stress, in about five minutes. */
@@ -29,6 +37,8 @@ const usage = new Usage(`Usage: npm run stress -- [FLAGS]
 
 Without flags, it plays ${DEFAULT_SCENARIOS.join(', ')}, in about five minutes.
 
+  --members N       plays the scenario "size": churn and a partition among N live members.
+                    It does not need root
   --list            describes the scenarios, and names those that judge memory in long runs
   --only NAME,...   plays these scenarios
   --all             plays all scenarios, in about 40 minutes
@@ -40,10 +50,11 @@ Without flags, it plays ${DEFAULT_SCENARIOS.join(', ')}, in about five minutes.
   --loopback        leaves out the scenarios that need a firewall, as without root
   --package FOLDER  the checkout whose lib/ runs, in scenarios that name this flag (default: this one)
 
-The exit status is 1 if a verdict is not met.`)
+The exit status is 1 if a verdict is not met, and 3 if this machine was too small for one.`)
 
 const flags = usage.flags({
   list: { type: 'boolean', default: false },
+  members: { type: 'string' },
   only: { type: 'string' },
   all: { type: 'boolean', default: false },
   for: { type: 'string' },
@@ -56,16 +67,21 @@ const flags = usage.flags({
 // These take a second to load, which the help and a misspelled flag do not wait for.
 const { networkHere, play } = await import('./play.ts')
 const { SCENARIOS, scenarioOf } = await import('./scenarios/index.ts')
-const { chosen, duration, steps, fixedSeed } = usage.check(() => ({
+const defaults = flags.members === undefined ? DEFAULT_SCENARIOS : ['size']
+const { chosen, duration, steps, size, fixedSeed } = usage.check(() => ({
   chosen: [
-    ...new Set(
-      flags.only?.split(',').map(scenarioOf) ?? (flags.all ? SCENARIOS : DEFAULT_SCENARIOS.map(scenarioOf)),
-    ),
+    ...new Set(flags.only?.split(',').map(scenarioOf) ?? (flags.all ? SCENARIOS : defaults.map(scenarioOf))),
   ],
   duration: flags.for === undefined ? undefined : Number(parseDuration(flags.for) / NANOSECONDS),
   steps: flags.steps === undefined ? undefined : wholeNumber('steps', flags.steps, 1),
+  size: flags.members === undefined ? undefined : wholeNumber('members', flags.members, MIN_MEMBERS),
   fixedSeed: flags.seed === undefined ? undefined : wholeNumber('seed', flags.seed, 0),
 }))
+if (size !== undefined) {
+  if (!chosen.some(({ timesAt }) => timesAt !== undefined))
+    usage.fail('--members applies only to the scenario "size", which --only leaves out')
+  usage.check(() => checkCapacity(size))
+}
 
 const network = flags.loopback ? 'loopback' : networkHere
 const folkmoot = usage.check(() =>
@@ -107,18 +123,27 @@ async function playAll(scenarios: readonly Scenario[], played: ScenarioResult[])
   if (skipped.length > 0)
     console.log(`Not played without root, iproute2 and nftables: ${skipped.join(', ')}.`)
   const progress = new Progress(
-    playable.map(({ name, hasFixedDuration, duration: ownMs }) => ({
+    playable.map(({ name, hasFixedDuration, duration: ownMs, timesAt }) => ({
       name,
-      seconds: OVERHEAD_SECONDS + (hasFixedDuration ? ownMs : (duration ?? ownMs)) / 1_000,
+      seconds:
+        OVERHEAD_SECONDS +
+        ((hasFixedDuration ? ownMs : (duration ?? ownMs)) + (timesAt?.(size).expectedMs ?? 0)) / 1_000,
     })),
   )
   for (const scenario of playable) {
     progress.nextStep()
     const seed = fixedSeed ?? randomInt(2 ** 31)
-    const result = await play(scenario, { seed, duration, steps, network, build: resolve(flags.package) })
+    const result = await play(scenario, {
+      seed,
+      duration,
+      steps,
+      size,
+      network,
+      build: resolve(flags.package),
+    })
     if (result === undefined) continue
     played.push({ ...result, folkmoot })
-    progress.log(`${isMet([result]) ? 'met' : 'NOT MET'}, after ${result.seconds} s`)
+    progress.log(`${outcomeOf(result)}, after ${result.seconds} s`)
   }
 }
 
@@ -126,6 +151,7 @@ function repeatCommand({ name, seed }: ScenarioResult): string {
   const options = [
     flags.for !== undefined && `--for ${flags.for}`,
     steps !== undefined && `--steps ${steps}`,
+    size !== undefined && name === 'size' && `--members ${size}`,
     flags.loopback && '--loopback',
     flags.package !== root && `--package ${JSON.stringify(flags.package)}`,
   ]
@@ -138,6 +164,10 @@ function finish(played: readonly ScenarioResult[]): void {
   for (const result of played) console.log(`\n${rulesOf(result)}`)
   const failed = played.filter((result) => !isMet([result]))
   console.log(`\n${played.length - failed.length} of ${played.length} scenarios met their rules.`)
+  for (const result of played.filter(isInconclusive))
+    console.log(
+      `The scenario ${result.name} was ${outcomeOf(result)}. Choose fewer members, or use a larger or idle machine.`,
+    )
   console.log(`Folkmoot ${folkmoot}`)
   for (const line of skippedBeside(played)) console.log(`Skipped ${line}.`)
   for (const result of failed) console.log(`To repeat: ${repeatCommand(result)}`)
@@ -158,12 +188,17 @@ function save(played: readonly ScenarioResult[], folder: string): void {
   console.log(`Report: ${writeReport(report, HEADING, folder)}`)
 }
 
+function exitStatusOf(played: readonly ScenarioResult[]): number {
+  if (isMet(played)) return 0
+  return played.length > 0 && played.every((result) => isMet([result]) || isInconclusive(result)) ? 3 : 1
+}
+
 if (flags.list) list()
 else {
-  if (serfVersion() === undefined)
+  if (serfVersion() === undefined && chosen.some(({ name }) => name !== 'size'))
     console.log('Folkmoot takes the places of Serf agents, since serf is not installed.')
   const played: ScenarioResult[] = []
   process.once('exit', () => finish(played))
   await playAll(chosen, played)
-  process.exitCode = isMet(played) ? 0 : 1
+  process.exitCode = exitStatusOf(played)
 }

@@ -17,6 +17,7 @@ export interface PlayOrder extends Prepared {
   /** How long the faults last, in milliseconds. */
   duration: number
   steps: number | undefined
+  size: number | undefined
   folder: string
   hasSerf: boolean
   build: string | undefined

@@ -20,8 +20,8 @@ interface ShortRun {
   timedRules?: RegExp
 }
 
-/** Other tests play these: `short-mix.test.ts`, and those in `overload/` and `regressions/`. */
-const PLAYED_ELSEWHERE = ['mix', 'overload', 'container', 'regressions']
+/** Other tests play these: `short-mix.test.ts`, `size.test.ts`, and those in `overload/` and `regressions/`. */
+const PLAYED_ELSEWHERE = ['mix', 'overload', 'container', 'regressions', 'size']
 
 /** Each is long enough for its faults to have an effect. Rules about slow leaks need far longer. */
 const SHORT_RUNS: Readonly<Record<string, ShortRun>> = {

@@ -30,7 +30,7 @@ export function verdictsOf(record: RunRecord): Verdict[] {
   return [
     // Some scenarios have no members in processes, and check failures themselves.
     ...(record.members.size > 0 ? [noFalseFailure(record)] : []),
-    noError(record),
+    ...(record.hasErrorLog ? [noError(record)] : []),
     ...(record.eventsSent > 0 ? [nothingTwice(record)] : []),
     ...(record.restarts.length > 0 ? [noLostSnapshot(record)] : []),
     ...checked(record.checks),
@@ -43,10 +43,11 @@ export function verdictsOf(record: RunRecord): Verdict[] {
 function checked(checks: readonly Check[]): Verdict[] {
   return [...new Set(checks.map(({ what }) => what))].map((aim) => {
     const all = checks.filter(({ what }) => what === aim)
-    const broken = all.find(({ outcome }) => outcome === 'not met')
+    const worst =
+      all.find(({ outcome }) => outcome === 'not met') ?? all.find(({ outcome }) => outcome !== 'met')
     const times = all.length > 1 ? `${all.length} times; ` : ''
-    const { measured } = broken ?? all[all.length - 1]
-    return judged(aim, broken === undefined, `${times}${measured}`)
+    const { measured, outcome } = worst ?? all[all.length - 1]
+    return { aim, measured: `${times}${measured}`, verdict: outcome }
   })
 }
 

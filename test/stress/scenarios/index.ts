@@ -19,6 +19,7 @@ import { restart } from './restart.ts'
 import { service } from './service.ts'
 import { mix } from './short-mix.ts'
 import { simulated } from './simulated-days.ts'
+import { size } from './size.ts'
 import { deaf } from './slow-listeners.ts'
 import { storm } from './traffic.ts'
 
@@ -39,6 +40,7 @@ export const SCENARIOS: readonly Scenario[] = [
   commands,
   deaf,
   crowd,
+  size,
   hostile,
   fuzz,
   calls,

@@ -83,6 +83,8 @@ export interface Context {
   tries?: number | undefined
   /** The sizes of the clusters; undefined for the section's own. */
   members?: readonly number[] | undefined
+  /** How often a large cluster goes through each short scenario. */
+  repeats?: number | undefined
   /** For large clusters: the pace of the joins, the length of a partition, and the longest wait. */
   joinsPerSecond?: number | undefined
   partitionMs?: number | undefined

@@ -21,9 +21,9 @@ const ALIVES_A_PACKET = 12
 
 /**
  * Clusters of this size and more are preformed, since the time of forming grows with the
- * square of the size.
+ * square of the size. The experiments of the Lifeguard paper, with 128 members, form by joins.
  */
-const PREFORMED_FROM = 512
+const PREFORMED_FROM = 129
 
 /**
  * From this size on, states are compared in memory and written only where they differ, and packets
@@ -32,10 +32,31 @@ const PREFORMED_FROM = 512
 const COMPARED_FROM = 5_000
 const SIMPLER = { compression: false, hostStall: { after: 0 } } as const
 
+const OBSERVED_STEP_MS = 250
+
+let observer: ((virtualMs: number) => void) | undefined
+
+/** Reports the virtual time of each later pool as it passes, since a simulation blocks all timers. */
+export function observePools(onTime: (virtualMs: number) => void): void {
+  observer = onTime
+}
+
+class ObservedWorld extends World {
+  override run(milliseconds: number): void {
+    const until = this.now + milliseconds
+    while (until - this.now > OBSERVED_STEP_MS) {
+      super.run(OBSERVED_STEP_MS)
+      observer?.(this.now)
+    }
+    super.run(until - this.now)
+    observer?.(this.now)
+  }
+}
+
 /** A cluster in which all members know each other, and no broadcasts are left. */
 export function restingPool(count: number, options: WorldOptions): Pool {
   const isCompared = count >= COMPARED_FROM
-  const world = new World({
+  const world = new (observer === undefined ? World : ObservedWorld)({
     handling: 'share',
     applications: 'light',
     ...options,
