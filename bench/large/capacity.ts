@@ -2,7 +2,7 @@
  * The sizes of live clusters that this machine can hold. The estimates are low, so that they refuse
  * only a size that cannot work.
  */
-import { readFileSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import { availableParallelism, freemem } from 'node:os'
 
 /** The members that have their own process, besides the seed. */
@@ -14,9 +14,13 @@ export const MIN_MEMBERS = 1 + SINGLE_PROCESSES + 2 * PACKS_STEP
 
 const PROCESS_BYTES = 50e6
 /** What one member keeps about one other member. */
-const ENTRY_BYTES = 400
-/** Two listening sockets, six watch connections, and those of a state exchange or a TCP ping. */
-const FILES_PER_MEMBER = 10
+const ENTRY_BYTES = 200
+/** Two listening sockets and six watch connections. State exchanges and TCP pings need more for a while. */
+const FILES_PER_MEMBER = 8
+/** With such a limit, counting a process's descriptors is not worth its CPU time. */
+const AMPLE_FILES_PER_MEMBER = 50
+/** Some descriptors close between a refusal and the next count. */
+const FULL_SHARE = 0.95
 const FILES_PER_PROCESS = 30
 
 export interface Capacity {
@@ -45,9 +49,18 @@ export function gibibytes(bytes: number): string {
 function capacityHere(): Capacity {
   if (process.platform !== 'linux')
     throw new Error('live members need Linux. `npm run simulate -- --members N` runs on every system')
-  // Node.js has raised the soft limit to the hard one.
+  return { freeBytes: freeBytes(), openFiles: openFilesLimit() }
+}
+
+/** Node.js has raised the soft limit to the hard one, and child processes inherit it. */
+export function openFilesLimit(): number {
   const limit = /Max open files\s+(\d+)/.exec(readFileSync('/proc/self/limits', 'utf8'))?.[1]
-  return { freeBytes: freeBytes(), openFiles: Number(limit ?? Number.POSITIVE_INFINITY) }
+  return Number(limit ?? Number.POSITIVE_INFINITY)
+}
+
+export function isOutOfFiles(pid: number, members: number, limit: number): boolean {
+  if (limit > FILES_PER_PROCESS + members * AMPLE_FILES_PER_MEMBER) return false
+  return readdirSync(`/proc/${pid}/fd`).length >= FULL_SHARE * limit
 }
 
 /** Throws the reason why the machine cannot hold so many live members. */

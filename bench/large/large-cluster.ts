@@ -1,10 +1,11 @@
 /** A cluster of packs. Each method changes it, and measures until all members have the result. */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { isOutOfFiles, openFilesLimit } from './capacity.ts'
 import { cut } from './firewall.ts'
 import type { Identity } from './identities.ts'
 import { type CountsByKind, type FalseFailures, MemberLists } from './member-lists.ts'
 import { GossipMeter, type Usage, usageSoFar } from './meter.ts'
-import { type Cutter, type Kind, type Member, membersOf, type OnLine, Pack } from './pack.ts'
+import { type Cutter, type Kind, MachineLimit, type Member, membersOf, type OnLine, Pack } from './pack.ts'
 import { busyMsOf, SaturationMeter } from './saturation.ts'
 
 export interface Measurement {
@@ -73,6 +74,7 @@ export class LargeCluster {
   /** The packs of one member whose CPU time is reported separately. */
   singles: readonly Pack[] = []
   readonly #setup: ClusterSetup
+  readonly #openFilesLimit = openFilesLimit()
   readonly #numbersByName = new Map<string, number>()
   readonly #lists = new MemberLists()
   readonly #members: Member[] = []
@@ -126,7 +128,7 @@ export class LargeCluster {
     }
     const endsMs = (joiners.length - 1) * intervalMs + limitMs
     const pending = () =>
-      begun < joiners.length ? `${joiners.length - begun} members have yet to join` : undefined
+      begun < joiners.length ? `${begun} of ${joiners.length} joins have begun` : undefined
     const goal = { ...this.#rightLists(), pending }
     const measurement = await this.#measure(() => void joinAll(), goal, endsMs, hasCollapsed)
     isOver = true
@@ -199,7 +201,7 @@ export class LargeCluster {
       missing: () => (remaining > 0 ? remaining : this.#lists.wrongEntries),
       missingAt: () => (remaining > 0 ? {} : this.#lists.countWrongEntries()),
       reachedAt: () => this.#lists.correctedAt,
-      pending: () => (remaining > 0 ? `${remaining} members have yet to be replaced` : undefined),
+      pending: () => (remaining > 0 ? `${count - remaining} of ${count} members are replaced` : undefined),
     }
     const measurement = await this.#measure(() => void play(replace), goal, limitMs)
     isOver = true
@@ -281,8 +283,15 @@ export class LargeCluster {
     }
   }
 
+  /** Throws if a process cannot go on, since its members' faults would then mean nothing. */
   #busyMs(): number[] {
-    for (const { failure } of this.packs) if (failure !== undefined) throw failure
+    for (const { failure, pid, members } of this.packs) {
+      if (failure !== undefined) throw failure
+      if (isOutOfFiles(pid, members.length, this.#openFilesLimit))
+        throw new MachineLimit(
+          `a process reached its limit of ${this.#openFilesLimit} file descriptors (\`ulimit -Hn\`)`,
+        )
+    }
     return this.packs.map(({ pid }) => busyMsOf(pid))
   }
 

@@ -23,8 +23,10 @@ import {
   type TrialOrder,
 } from '../large/trial.ts'
 import { verdictOn } from '../large/verdict.ts'
+import { entrantsOf } from '../schedule.ts'
 
-type Run = Trial & { order: TrialOrder }
+type Order = TrialOrder & { label: string }
+type Run = Trial & { order: Order }
 type Row = Record<string, Cell>
 
 const FULL = { members: 300, pods: 200, repeats: 3, partitionMs: 36_000 }
@@ -44,7 +46,7 @@ const DEFAULT_SCENARIOS: readonly Scenario[] = [
 const FIREWALL_SCENARIOS: readonly Scenario[] = ['unreachable', 'isolated', 'partition', 'heal']
 /** In these, the members with their own process only follow the news. */
 const OWN_PROCESS_SCENARIOS: readonly Scenario[] = ['join', 'burst', 'deploy']
-const OWN_PROCESS_CPU = 'CPU of one own process, ms'
+const OWN_PROCESS_CPU = 'CPU of a standalone member, ms'
 
 const TITLES: Record<Scenario, (order: TrialOrder) => string> = {
   join: ({ joinsPerSecond }) => `all join, ${joinsPerSecond} a second`,
@@ -126,10 +128,10 @@ function formationCells(runs: readonly Run[]): Row {
   }
 }
 
-function idleRows(system: string, runs: readonly Run[]): Row[] {
+function idleRows({ system, label }: Order, runs: readonly Run[]): Row[] {
   const costs = runs.flatMap(({ idle }) => idle)
   const nameOf = ({ kind, isPacked }: Trial['idle'][number]) =>
-    `${kind === system ? system : `${system}, ${kind}`}, ${isPacked ? 'packed' : 'own process'}`
+    `${kind === system ? label : `${label}, ${kind}`}, ${isPacked ? 'packed' : 'own process'}`
   return groupBy(costs, nameOf).map(([name, tries]) => ({
     system: name,
     'CPU ms/s': spreadOf(tries.map(({ cpuMsPerSecond }) => cpuMsPerSecond)),
@@ -140,13 +142,15 @@ function idleRows(system: string, runs: readonly Run[]): Row[] {
 }
 
 /** The rows of one system. A mixed cluster has a row for each kind of member that is killed or joins. */
-function rowsOf(scenario: Scenario, system: string, runs: readonly Run[]): Row[] {
-  if (scenario === 'idle') return idleRows(system, runs)
+function rowsOf(scenario: Scenario, runs: readonly Run[]): Row[] {
+  const [{ order }] = runs
+  const { system, label } = order
+  if (scenario === 'idle') return idleRows(order, runs)
   const has = (one: { scenario: Scenario }) => one.scenario === scenario
   const isFormation = scenario === 'join' || scenario === 'burst'
   return groupBy(
     runs.flatMap(({ measurements }) => measurements.filter(has)),
-    ({ subject }) => (subject === undefined || subject === system ? system : `${system}, ${subject}`),
+    ({ subject }) => (subject === undefined || subject === system ? label : `${label}, ${subject}`),
   ).map(([name, tries]) => ({
     system: name,
     tries: tries.length,
@@ -170,10 +174,10 @@ function tablesOf(runs: readonly Run[]): Table[] {
         (scenario === 'idle'
           ? run.idle.length === 0
           : !run.measurements.some((one) => one.scenario === scenario))
-      const leftOut = runs.filter(isLeftOut).map((run) => run.order.system)
+      const leftOut = runs.filter(isLeftOut).map((run) => run.order.label)
       return {
         title: `${clusterTitle(order)}: ${TITLES[scenario](order)}`,
-        rows: groupBy(runs, (run) => run.order.system).flatMap((group) => rowsOf(scenario, ...group)),
+        rows: groupBy(runs, (run) => run.order.label).flatMap(([, alike]) => rowsOf(scenario, alike)),
         note:
           leftOut.length === 0
             ? ''
@@ -203,9 +207,9 @@ function verdictTable(runs: readonly Run[]): Table {
   return {
     title: 'Verdict',
     rows: groupBy(runs, ({ order }) => clusterTitle(order)).map(([title, alike]) => ({
-      measurement: title,
+      measurement: `${title}: verdict`,
       ...Object.fromEntries(
-        groupBy(alike, ({ order }) => order.system).map(([system, tries]) => [system, verdictsOf(tries)]),
+        groupBy(alike, ({ order }) => order.label).map(([system, tries]) => [system, verdictsOf(tries)]),
       ),
     })),
     note: 'A cluster has held if every member had each result within the limit, and none was falsely failed. On saturated cores, the times are longer than with a host for each member, and a fault can be due to this machine.',
@@ -218,7 +222,7 @@ function resultOf(runs: readonly Run[]): SectionResult {
   return {
     title: 'Large clusters',
     method:
-      'Live members on real sockets join a seed in its own process, at a fixed rate or at once. "Complete" is the time until every member has the result, and ">" marks a try that reached its limit. CPU time and traffic are totals of all members until then, and until gossip has ended. A member is falsely failed if one that can reach it reports it as failed. Most members share their process with others, so "CPU of one own process" shows what a member costs in a real service. "Saturated" is the time in which a process had more work than it got CPU time for.',
+      'Live members on real sockets join a seed in its own process, at a fixed rate or at once. "Complete" is the time until every member has the result, and ">" marks a try that reached its limit. CPU time and traffic are totals of all members until then, and until gossip has ended. A member is falsely failed if one that can reach it reports it as failed. Most members share their process with others, so "CPU of a standalone member" shows what a member costs in a real service. "Saturated" is the time in which a process had more work than it got CPU time for.',
     tables: [...tables, verdicts],
     summary: [...verdicts.rows, ...tables.flatMap(summaryOf)],
     plots: [],
@@ -226,7 +230,7 @@ function resultOf(runs: readonly Run[]): SectionResult {
 }
 
 /** A burst and a replacement each need a cluster of their own. All other scenarios share one. */
-function ordersOf(context: Context): TrialOrder[] {
+function ordersOf(context: Context): Order[] {
   const scope = context.size === 'quick' ? QUICK : FULL
   const scenarios = (context.rows?.filter(isScenario) ?? DEFAULT_SCENARIOS).filter(
     (scenario) => hasFirewall() || !FIREWALL_SCENARIOS.includes(scenario),
@@ -235,8 +239,8 @@ function ordersOf(context: Context): TrialOrder[] {
     scenarios.filter((scenario) => scenario !== 'replace'),
     (scenario) => String(scenario === 'burst'),
   ).map(([, group]) => group)
-  const systems = chooseSystems(context, ['Folkmoot', 'Serf', 'mixed'])
-  const ordersAt = (members: number, groups: readonly Scenario[][]): TrialOrder[] => {
+  const entrants = entrantsOf(chooseSystems(context, ['Folkmoot', 'Serf', 'mixed']), context.twice)
+  const ordersAt = (members: number, groups: readonly Scenario[][]): Order[] => {
     const shared = {
       members,
       repeats: context.repeats ?? scope.repeats,
@@ -247,8 +251,11 @@ function ordersOf(context: Context): TrialOrder[] {
       limitMs: context.limitMs,
     }
     // The systems take turns, so that a change in the machine's speed affects all of them.
-    const round = groups.flatMap((scenarios) => systems.map((system) => ({ ...shared, scenarios, system })))
-    return Array.from({ length: context.tries ?? 1 }, () => round).flat()
+    // Each round begins with another one.
+    return Array.from({ length: context.tries ?? 1 }, (_, round) => {
+      const rotated = entrants.map((_, i) => entrants[(i + round) % entrants.length])
+      return groups.flatMap((scenarios) => rotated.map((entrant) => ({ ...shared, scenarios, ...entrant })))
+    }).flat()
   }
   const podCounts = scenarios.includes('replace') ? (context.members ?? [scope.pods]) : []
   return [
@@ -264,7 +271,7 @@ export async function run(context: Context): Promise<SectionResult> {
   const orders = ordersOf(context)
   for (const order of orders) {
     context.log(
-      `${order.members} members, ${order.system}: ${order.scenarios.join(', ')}`,
+      `${order.members} members, ${order.label}: ${order.scenarios.join(', ')}`,
       expectedSeconds(orders.slice(runs.length)),
     )
     const trial = await runTrial(order)

@@ -14,7 +14,10 @@ const [FINE, BUSY] = [outcome(0, 0, 0), outcome(0, 0, 5_000)]
 
 test('refuses a size for which memory or file descriptors are missing', () => {
   checkCapacity(400, { freeBytes: 64e9, openFiles: 4_096 })
-  assert.throws(() => checkCapacity(400, { freeBytes: 2 ** 28, openFiles: 4_096 }), /memory, .* has 0.3 GiB free/)
+  assert.throws(
+    () => checkCapacity(400, { freeBytes: 2 ** 28, openFiles: 4_096 }),
+    /memory, .* has 0.3 GiB free/,
+  )
   assert.throws(() => checkCapacity(400, { freeBytes: 64e9, openFiles: 40 }), /descriptors .* limit is 40\./)
 })
 

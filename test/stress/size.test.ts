@@ -59,9 +59,10 @@ describe('--members', { concurrency: true, skip: process.platform !== 'linux' },
     assert.equal(status, 0, output)
     const [formation, crash, deploy, verdict] = results[0].tables
     assert.match(`${crash.title}; ${deploy.title}; ${verdict.title}`, /killed; .* replaced.*; Verdict/)
-    for (const { rows } of [formation, crash, deploy]) assert.ok(Number(medianOf(rows[0]['complete, s'])) > 0, output)
+    for (const { rows } of [formation, crash, deploy])
+      assert.ok(Number(medianOf(rows[0]['complete, s'])) > 0, output)
     const cell = (column: string) => Number(medianOf(formation.rows[0][column]))
-    const ownMs = cell('CPU of one own process, ms')
+    const ownMs = cell('CPU of a standalone member, ms')
     assert.ok(ownMs > 0 && 3 * ownMs < 1_000 * cell('CPU, s'), output)
   })
 })
@@ -88,6 +89,9 @@ test('judges a fault of the scenario `size` only if the cores were not saturated
   assert.equal(outcomeWith({ saturatedMs: 9_000 }), 'met')
   for (const fault of [{ missing: 2 }, { falseFailures }]) {
     assert.equal(outcomeWith(fault), 'NOT MET')
-    assert.equal(outcomeWith({ ...fault, saturatedMs: 9_000 }), 'not judged, because the cores were saturated')
+    assert.equal(
+      outcomeWith({ ...fault, saturatedMs: 9_000 }),
+      'not judged, because the cores were saturated',
+    )
   }
 })

@@ -47,7 +47,8 @@ export function judge(record: RunRecord, members: number, measurements: Trial['m
     }
     const { ms, missing, saturatedMs } = measurements[index]
     const result = missing === 0 ? '' : `${formatNumber(missing)} list entries were wrong `
-    const cores = saturatedMs > 0 ? `; the cores were saturated for ${seconds(saturatedMs)}` : ''
+    const cores =
+      saturatedMs > 0 ? `; the cores were saturated for ${seconds(Math.min(ms, saturatedMs))}` : ''
     check(rule, `${result}after ${seconds(ms)}${cores}`, missing === 0 ? [] : [index])
   }
   const failures = measurements.flatMap(({ scenario, falseFailures: { members } }, index) =>
