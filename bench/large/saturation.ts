@@ -1,16 +1,24 @@
 /** Whether the members of a cluster got the CPU time that they asked for. */
-import { readFileSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 
-/** A thread that runs or waits for a core for this share of the time has a growing backlog. */
+/** A process that is busy for this share of the time has a growing backlog. */
 const SATURATED_SHARE = 0.9
 const WINDOW_MS = 1_000
 /** A shorter backlog is over before a suspicion can time out. */
 export const MIN_SATURATED_MS = 2_000
 
-/** The time in which the main thread of a process has run or waited for a core, in milliseconds. */
+/** The milliseconds in which the main thread of a process has run, or any thread has waited for a core. */
 export function busyMsOf(pid: number): number {
-  const [running, waiting] = readFileSync(`/proc/${pid}/schedstat`, 'utf8').split(' ')
-  return (Number(running) + Number(waiting)) / 1e6
+  let nanoseconds = 0
+  for (const task of readdirSync(`/proc/${pid}/task`)) {
+    try {
+      const [running, waiting] = readFileSync(`/proc/${pid}/task/${task}/schedstat`, 'utf8').split(' ')
+      nanoseconds += Number(waiting) + (Number(task) === pid ? Number(running) : 0)
+    } catch {
+      // The thread has ended meanwhile.
+    }
+  }
+  return nanoseconds / 1e6
 }
 
 export class SaturationMeter {

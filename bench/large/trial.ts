@@ -184,7 +184,11 @@ async function play(cluster: LargeCluster, order: TrialOrder, isOwnNetwork: bool
     current = scenario
     if (!isAtRest(last)) last = await cluster.repair(Math.max(REPAIR_LIMIT_MS, order.limitMs ?? 0))
     trial.isAbandoned = !isAtRest(last)
-    if (trial.isAbandoned) return
+    if (trial.isAbandoned) {
+      // The verdict on the last scenario also covers the wait for rest.
+      trial.measurements[trial.measurements.length - 1].saturatedMs += last.saturatedMs
+      return
+    }
     await sleep(MAX_PAUSE_MS * Math.random())
     await measure()
   }
