@@ -52,7 +52,7 @@ export class Deployment {
     await Promise.all(this.#system.processes.map((one) => one.call('stopTraffic')))
   }
 
-  /** A new process starts, exchanges `pings` empty requests each way with each warm one, works, and leaves. */
+  /** A new process starts, warms up unless `pings` is 0, works, and leaves. */
   async measureArrival(pings: number, durationMs: number): Promise<Arrival> {
     const { processes: warm, addresses } = this.#system
     const index = warm.length + (this.#arrivals++ % MAX_NEW_NAMES)
@@ -61,8 +61,8 @@ export class Deployment {
 
     const startedAt = clockMs()
     const { calls: newcomer, exit } = await this.#system.add(index, 'json()', this.#profileFlags(pings))
-    await newcomer.call('enter', addresses, pings)
-    if (pings > 0) await Promise.all(warm.map((one) => one.call('greet', index, pings)))
+    const isWarm = await newcomer.call('enter', addresses, pings)
+    if (pings > 0 && !isWarm) await Promise.all(warm.map((one) => one.call('greet', index, pings)))
     const readyAt = clockMs()
     await Promise.all([
       newcomer.call('startTraffic', WARM_INDEXES, this.#perSecondEach),

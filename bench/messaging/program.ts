@@ -133,15 +133,20 @@ const functions = {
   request,
   requestAtRate,
 
-  /** Enters a running service, and sends `pings` empty requests to each of its processes, one after another. */
-  async enter(running: readonly Address[], pings: number): Promise<void> {
+  /**
+   * Enters a running service, and sends `pings` empty requests to each of its processes, one after another.
+   * Resolves with whether the system's own warm-up has replaced them, and those in the opposite direction.
+   */
+  async enter(running: readonly Address[], pings: number): Promise<boolean> {
     const { instance } = client
     if (instance === undefined) throw new Error('this system cannot add a process')
     await instance.enter(running)
+    if (pings > 0 && instance.warmUp !== undefined) return instance.warmUp().then(() => true)
     const pingRepeatedly = async (to: number) => {
       for (let i = 0; i < pings; i++) await instance.ping(to)
     }
     await Promise.all(running.map((_, to) => pingRepeatedly(to)))
+    return false
   },
 
   /** Sends `pings` empty requests to a process that has just entered. */

@@ -164,7 +164,7 @@ export async function run(context: Context): Promise<SectionResult> {
   checkNames('--systems', context.systems, CLIENTS)
   const result: SectionResult = {
     title: 'The first seconds of new processes',
-    method: `A prepared process has sent ${PREPARING_REQUESTS} requests to each other one, one after another, and has received as many. An unprepared one has only joined or subscribed.`,
+    method: `A prepared process has sent ${PREPARING_REQUESTS} requests to each other one, one after another, and has received as many. A prepared newcomer calls warmUp() instead, if its system has that. An unprepared one has only joined or subscribed.`,
     tables: await measureNewcomers(context),
     plots: [],
   }

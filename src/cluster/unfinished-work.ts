@@ -24,6 +24,7 @@ export function pendingWork(
   const { sender, receiver, memory } = links
   const queries = listeners.openQueries.filter(({ state }) => state === 'running')
   const requests = sender.requests.values().map(({ call }) => `${quote(call.topic)} to ${quote(call.member)}`)
+  for (const { topic } of sender.pausedCalls) requests.push(`${quote(topic)} to the owner of a key`)
   const queues = sender.peers.filter(({ mayReceive, ledger }) => mayReceive && !ledger.isConfirmed)
   const inbound = [...receiver.links].filter(({ state, isInUse }) => state === 'closing' && isInUse)
   return [

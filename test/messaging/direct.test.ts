@@ -110,7 +110,7 @@ test('moves the links to each process of a share, although they have one fixed p
   await eventually('the new host responds', () => caller.request('web', 'echo').catch(() => false))
 })
 
-test('keeps a link where it is behind a firewall that drops the direct port', {
+test('keeps a link where it is behind a firewall that drops the direct port, and reports that once', {
   skip: withoutNamespaces,
 }, async (t) => {
   const [ip, ...inside] = inNamespace(new NetworkNamespace(t).namespace)
@@ -118,7 +118,12 @@ test('keeps a link where it is behind a firewall that drops the direct port', {
   const chain = 'add chain inet f i { type filter hook input priority 0; }'
   await run('nft', `add table inet f; ${chain}; add rule inet f i tcp dport 7950 counter drop`)
   const { stdout, stderr } = await run(process.execPath, modulePath('test/messaging/firewalled-program.ts'))
-  assert.deepEqual([JSON.parse(stdout), stderr], [{ paths: ['relayed'], dials: 1, log: [] }, ''])
+  const { log, findings, ...seen } = JSON.parse(stdout)
+  assert.deepEqual([seen, stderr], [{ paths: ['relayed'], dials: 1, afterWarmUp: [] }, ''])
+  assert.equal(log.length, 1)
+  assert.match(log[0], /link with "b" cannot move .* TCP port 7950 .* directPort/)
+  assert.equal(findings.length, 1)
+  assert.match(Object.values(findings[0]).join(' '), /^warning links 1 link.* directPort/)
   assert.match((await run('nft', 'list ruleset')).stdout, /packets [1-9]/)
 })
 

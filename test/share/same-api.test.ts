@@ -277,6 +277,15 @@ const API: Record<ApiName, Row> = {
     },
     expected: [true, true],
   },
+  warmUp: {
+    play: async ({ cluster }) => {
+      await cluster.warmUp({ name: 'peer', timeout: QUERY_TIMEOUT_MS })
+      return eventually('a direct link', () =>
+        cluster.links().some(({ direction, path }) => direction === 'outbound' && path === 'direct'),
+      )
+    },
+    expected: true,
+  },
   links: {
     play: async ({ cluster }) => {
       await cluster.request('peer', 'nothing', '', { timeout: QUERY_TIMEOUT_MS }).catch(() => undefined)

@@ -29,6 +29,8 @@ export interface Setup {
 export interface Instance {
   /** Does what an application awaits at its start. */
   enter(running: readonly Address[]): Promise<unknown>
+  /** The system's own call for a warm-up in both directions. It replaces the pings. */
+  warmUp?: (() => Promise<unknown>) | undefined
   /** Sends an empty request, which does not reach `onRequest`. */
   ping(to: number): Promise<unknown>
   /** Resolves when this process can address the new one. */

@@ -139,6 +139,17 @@ test('a drain waits for a call that is between two attempts', async (t) => {
   assert.equal((await call)?.reason, 'not-alive')
 })
 
+test('the warning of a drain names a call that is between two attempts', async (t) => {
+  const lines: string[] = []
+  const logger = { debug() {}, info() {}, warn: (line: string) => void lines.push(line), error() {} }
+  const sim = await simulate({ nodes: 1, options: { logger } })
+  t.after(() => sim.end())
+  const [{ cluster }] = sim.nodes
+  const until = () => void failureOf(cluster.requestOwner('key', 'cart'))
+  assert.equal((await sim.settled(cluster.drain({ until, deadline: 600 }))).how, 'deadline')
+  assert.match(lines.join('\n'), /the requests "cart" to the owner of a key/)
+})
+
 test('rejects invalid arguments, and sends nothing', async (t) => {
   const { a, attempts } = await scene(t)
   const invalid: unknown[][] = [

@@ -12,6 +12,8 @@ const WORK_MS = 20
 let cluster: Cluster
 let isFlooding = false
 const seen: unknown[] = []
+const warnings: string[] = []
+process.on('warning', ({ name, message }) => name === 'FolkmootWarning' && warnings.push(message))
 const counts = { held: 0, worked: 0, received: 0, lost: 0, failures: 0 }
 
 const functions = {
@@ -35,6 +37,8 @@ const functions = {
   },
 
   counts: () => counts,
+
+  warnings: () => warnings,
 
   subscribe: (topic: string, response: string = topic) => cluster.subscribe(topic, () => response).ready,
 
