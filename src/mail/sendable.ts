@@ -84,10 +84,13 @@ function whatIsLost(original: unknown, value: unknown): string | undefined {
   return hidesContent(value) ? instanceName(value) : undefined
 }
 
+/** Also recognizes errors of other realms. Node.js 24 has `Error.isError`, and deprecates its predecessor. */
+const isError: (value: unknown) => boolean = Reflect.get(Error, 'isError') ?? types.isNativeError
+
 /** Whether an instance of a class has content outside of its own properties. */
 function hidesContent(value: object): boolean {
   if (types.isMap(value) || types.isSet(value) || ArrayBuffer.isView(value)) return true
-  if (value instanceof Error || types.isNativeError(value)) return true
+  if (value instanceof Error || isError(value)) return true
   if (typeof Reflect.get(value, 'then') === 'function' || Symbol.asyncIterator in value) return true
   if (Object.keys(value).length > 0) return false
   // Its methods must work on something, such as private fields.
