@@ -5,6 +5,7 @@ import { describe, type TestContext, test } from 'node:test'
 import type { ClusterOptions } from 'folkmoot'
 import { eventually } from '../support/eventually.ts'
 import { Calls, kill, killAtExit } from '../support/processes/child-process.ts'
+import { releasedLibrary, withoutReleased } from '../support/released.ts'
 import type { PipelineFunctions } from './pipeline-program.ts'
 
 type Stage = Calls<PipelineFunctions>
@@ -12,9 +13,14 @@ type Stage = Calls<PipelineFunctions>
 const MIDDLE = { name: 'middle', topic: 'work' }
 const SINK = { name: 'sink', topic: 'store' }
 
-async function startStages(t: TestContext, options: ClusterOptions = {}): Promise<Stage[]> {
+async function startStages(
+  t: TestContext,
+  options: ClusterOptions = {},
+  sinkLibrary = 'folkmoot',
+): Promise<Stage[]> {
   const start = async (name: string, ...seeds: string[]): Promise<Stage> => {
     const child = fork(new URL('./pipeline-program.js', import.meta.url), [
+      name === SINK.name ? sinkLibrary : 'folkmoot',
       name,
       JSON.stringify(options),
       ...seeds,
@@ -87,5 +93,16 @@ describe('a pipeline of three processes', { concurrency: 2 }, () => {
     await sink.call('split', SINK.topic, MIDDLE, splitting)
     await Promise.all([middle.call('produce', SINK, 1, 300_000), sink.call('produce', MIDDLE, 1, 300_000)])
     for (const stage of [middle, sink]) await assertAllArrive(stage, 49)
+  })
+
+  // While its handlers wait, 0.8.0 sends the frame `waiting`, which must not end the link.
+  test('finishes a cycle with a stage of 0.8.0', { skip: withoutReleased }, async (t) => {
+    const [, middle, sink] = await startStages(t, {}, releasedLibrary('0.8.0'))
+    const splitting = { parts: 4, ms: 0, concurrency: 1 }
+    await middle.call('split', MIDDLE.topic, SINK, splitting)
+    await sink.call('split', SINK.topic, MIDDLE, splitting)
+    await Promise.all([middle.call('produce', SINK, 3, 65_536), sink.call('produce', MIDDLE, 3, 65_536)])
+    for (const stage of [middle, sink]) await assertAllArrive(stage, 48)
+    assert.equal(await middle.call('violations'), 0)
   })
 })
