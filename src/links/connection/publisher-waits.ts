@@ -18,7 +18,7 @@ export interface PacedLane {
   /** Ticks since the handlers of a throttled topic have last taken a frame. */
   readonly stillTicks: number
   waits: readonly PublisherWait[]
-  /** The size up to which publishers do not wait, by the topic of their handler: see `sending/extra-room.ts`. */
+  /** The size up to which publishers do not wait, by the topic of their handler: see `../extra-room.ts`. */
   raisedLimits: Map<string, number> | undefined
 }
 

@@ -7,12 +7,12 @@
  * of the queue doubles, and again after each further `STILL_TICKS`. The usual limit returns when
  * publishers wait for a queue that moves.
  */
-import { HIGH_WATER_BYTES } from '../connection/outbox.ts'
-import { NO_HANDLER, type PublisherWait, type PublisherWaits } from '../connection/publisher-waits.ts'
-import type { LinkEnvironment, Stall } from '../context.ts'
-import { STALL_TICKS } from '../frames/protocol.ts'
-import { STUCK_TICKS } from '../receiving/stuck-topics.ts'
-import type { Sender } from './sender.ts'
+import { HIGH_WATER_BYTES } from './connection/outbox.ts'
+import { NO_HANDLER, type PublisherWait, type PublisherWaits } from './connection/publisher-waits.ts'
+import type { LinkEnvironment, Stall } from './context.ts'
+import { STALL_TICKS } from './frames/protocol.ts'
+import { STUCK_TICKS } from './receiving/stuck-topics.ts'
+import type { Sender } from './sending/sender.ts'
 
 /** 4 s: longer than most pauses of a subscriber, and shorter than the default timeout of a request. */
 const STILL_TICKS = 8
