@@ -1,9 +1,13 @@
 /** The service of the guide "Going to production". */
 import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { describe, test } from 'node:test'
+import { pathToFileURL } from 'node:url'
 import { startLocal } from '../share/local-members.ts'
 import { eventually } from '../support/eventually.ts'
 import { addressOf } from '../support/local.ts'
+import { PREVIOUS_RELEASE, releasedFolder, withoutReleased } from '../support/released.ts'
 import { IS_RELEASE } from '../support/scale.ts'
 import { http, type Instance, rollingRestart, skip } from './instances.ts'
 import { CLUSTER_KEY, onLoopback, recipe, start, startProduction } from './programs.ts'
@@ -13,6 +17,18 @@ const USERS = 20
 const SETTINGS = { ENVIRONMENT: 'production', CLUSTER_KEY }
 const code = recipe('fastify.mjs')
 
+/** The example of the previous release, on the library of that release. */
+function previousCode(): string {
+  const folder = releasedFolder(PREVIOUS_RELEASE)
+  const read = (path: string) => readFileSync(join(folder, path), 'utf8')
+  const { exports } = JSON.parse(read('package.json'))
+  const [text] = /^\/\/ fastify\.mjs$.*?(?=^```)/ms.exec(read('docs/guide/production.md')) ?? assert.fail()
+  return text.replace(/from 'folkmoot(.*)'/g, (_, entry) => {
+    const [file] = /[^"]*(?<!\.d)\.js(?=")/.exec(JSON.stringify(exports[`.${entry}`])) ?? assert.fail(entry)
+    return `from '${pathToFileURL(join(folder, file))}'`
+  })
+}
+
 async function put(url: string, version: number): Promise<void> {
   const headers = { 'content-type': 'application/json' }
   const response = await fetch(url, { method: 'PUT', headers, body: JSON.stringify({ version }) })
@@ -21,7 +37,8 @@ async function put(url: string, version: number): Promise<void> {
 
 describe('the production example', { skip }, () => {
   test('fails no request and keeps no stale user during a rolling restart', async (t) => {
-    const instances = await startProduction(t, 3)
+    // Without the Git history, all three instances run this build.
+    const instances = await startProduction(t, 3, withoutReleased ? undefined : previousCode())
 
     let version = 0
     async function writeAndRead([writer, reader]: Instance[]) {
@@ -39,6 +56,7 @@ describe('the production example', { skip }, () => {
       )
     }
     for (let i = 0; i < ROLLING_RESTARTS; i++) await rollingRestart(instances, writeAndRead)
+    for (const { output } of instances) assert.doesNotMatch(output, /drain: |cannot move/)
     t.diagnostic(`${version} writes`)
   })
 

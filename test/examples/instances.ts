@@ -68,6 +68,8 @@ export interface InstanceOptions {
   count?: number
   /** The program, if it is a recipe instead of a file. */
   code?: string
+  /** Another program for the last instance, such as that of an earlier release. */
+  lastCode?: string | undefined
   access?: BystanderOptions['access']
   env?: Record<string, string>
   /** One for each instance. Default: loopback addresses. */
@@ -78,7 +80,7 @@ export interface InstanceOptions {
 export async function startCluster(
   t: Scope,
   example: string,
-  { count = 3, code, access, env, namespaces }: InstanceOptions = {},
+  { count = 3, code, lastCode, access, env, namespaces }: InstanceOptions = {},
 ): Promise<{ instances: Instance[]; bystanders: Running[] }> {
   // Below `dist/` the name `folkmoot` resolves to the compiled sources, elsewhere to the faster `lib/`.
   const cwd = mkdtempSync(join(checkout, 'dist', 'examples-'))
@@ -86,6 +88,8 @@ export async function startCluster(
   if (!IS_CI) cpSync(examples, cwd, { recursive: true })
   const program = join(IS_CI && code === undefined ? examples : cwd, `${example}.mjs`)
   if (code !== undefined) writeFileSync(program, code)
+  const lastProgram = lastCode === undefined ? program : join(cwd, 'last.mjs')
+  if (lastCode !== undefined) writeFileSync(lastProgram, lastCode)
   const ips = namespaces?.map(({ ip }) => ip) ?? Array.from({ length: count }, () => freshIp())
   const seeds = ips.map((ip) => `${ip}:${CLUSTER_PORT}`)
   const instances = ips.map((HOST, i) => {
@@ -98,7 +102,8 @@ export async function startCluster(
       PORT: `${HTTP_PORT}`,
       CLUSTER_PORT: `${CLUSTER_PORT}`,
     }
-    const [command, ...args] = [...inNamespace(namespaces?.[i].namespace), process.execPath, program]
+    const file = i === ips.length - 1 ? lastProgram : program
+    const [command, ...args] = [...inNamespace(namespaces?.[i].namespace), process.execPath, file]
     return new Instance(NAME, HOST, () =>
       spawn(command, args, { cwd, env: { ...process.env, ...variables, ...env } }),
     )

@@ -55,9 +55,15 @@ export function startServer(t: TestContext, env: Record<string, string>, namespa
 }
 
 /** Instances of the service in "Going to production". */
-export function startProduction(t: TestContext, count: number): Promise<Instance[]> {
+export function startProduction(t: TestContext, count: number, lastCode?: string): Promise<Instance[]> {
   const env = { ENVIRONMENT: 'production', CLUSTER_KEY, DRAIN_DELAY_MS: '0' }
-  return startInstances(t, 'web', { count, code: recipe('fastify.mjs'), access: PRODUCTION_ACCESS, env })
+  return startInstances(t, 'web', {
+    count,
+    code: recipe('fastify.mjs'),
+    lastCode,
+    access: PRODUCTION_ACCESS,
+    env,
+  })
 }
 
 export async function onLoopback() {

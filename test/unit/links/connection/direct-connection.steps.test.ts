@@ -88,13 +88,16 @@ test('tries eight times to open a port that is taken', async () => {
     async close() {},
     listen: () => Promise.reject(new Error(`attempt ${++attempts}`)),
   }
-  const { run, dial } = new Script({ busyMessages: () => 1, streams: async () => streams })
+  const reports: unknown[] = []
+  const linkCannotMove = (...report: unknown[]) => void reports.push([attempts, ...report])
+  const { run, dial } = new Script({ busyMessages: () => 1, streams: async () => streams, linkCannotMove })
   const link = await dial('b', 7, [DIRECT])
   for (let i = 0; i < 10; i++) {
     await run(2_000)
     await link.send('sync')
   }
   assert.equal(attempts, 8)
+  assert.deepEqual(reports, [[8, 'b', undefined]])
   assert.equal(link.take(), '')
 })
 
