@@ -2,6 +2,7 @@
  * At the address of a seed that has left, only a member with the same name is joined. A name does
  * not identify a cluster, so that rule can err in both directions, and nothing else would show it:
  * a host that has moved to another cluster merges the two, and a renamed seed stays apart.
+ * A deploy through a single seed looks like the first case, and is far more common.
  */
 
 import type { ResolvedAddress } from '../../mail/mail.ts'
@@ -40,11 +41,15 @@ export class LeftSeedWarnings {
     if (findings.peerEntry?.state !== 'absent') return
     const stranger = findings.newNames?.find((other) => other !== textOf(name))
     if (stranger === undefined) return
+    const labelHint =
+      this.#context.framing.label.length > 0 ? '' : ', which a label for each cluster prevents'
     showWarning(
       this.#context,
       `${subject} had left as "${textOf(name)}", and has returned with members that were unknown here, ` +
-        `such as "${stranger}". If they belong to another cluster, the two clusters have now merged. ` +
-        'Give each cluster its own label to keep them apart',
+        `such as "${stranger}". In a deploy, this happens if new members join a restarted seed before the ` +
+        'others have reconnected to it. To avoid that brief split, add a second address to seeds, and restart ' +
+        'one seed at a time. If those members belong to another cluster instead, the two have now merged' +
+        labelHint,
     )
   }
 

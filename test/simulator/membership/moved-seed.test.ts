@@ -39,3 +39,24 @@ test('does not warn if the seeds have found each other first', async (t) => {
   assert.equal(member.cluster.members({ status: 'alive' }).length, 3)
   assert.deepEqual(warnings, [])
 })
+
+for (const label of [undefined, 'shop'])
+  test(`recommends a second seed in a deploy through a single one, ${label ? 'with' : 'without'} a label`, async (t) => {
+    const warnings: string[] = []
+    const warn = (text: string) => text.includes('the seed') && warnings.push(text)
+    const logger = { debug() {}, info() {}, warn, error() {} }
+    const sim = await simulate({ nodes: 1, pool: 'apart', options: { logger, ...(label && { label }) } })
+    t.after(() => sim.end())
+    const [seed] = sim.nodes
+    const seeds = [seed.address]
+    await sim.start(2, { seeds })
+    await sim.settled(seed.cluster.leave())
+    seed.kill()
+    await seed.restart({ seeds })
+    await sim.start(1, { seeds })
+    await sim.advance('2m')
+    assert.ok(sim.isOneView)
+    assert.equal(warnings.length, 1)
+    assert.match(warnings[0], /In a deploy.*a second address to seeds/)
+    if (label) assert.doesNotMatch(warnings[0], /label/)
+  })
