@@ -85,7 +85,7 @@ export class Watchers implements TimedPart {
   /**
    * A refused connection is evidence of an exit only if the port has accepted one before. So a
    * member that has opened a watch connection is checked as soon as it is in the member table,
-   * without waiting until watchers are chosen again.
+   * without waiting until watchers are chosen again. `Suspects.onNewWatched` has the exceptions.
    */
   #reportConnected(): void {
     const { members, self } = this.#context

@@ -11,6 +11,7 @@ export const TARGETS: readonly Target[] = [
         (name) => `${TESTS}/suspects.${name}.test.ts`,
       ),
       `${TESTS}/roll-call.test.ts`,
+      `${TESTS}/watchers.test.ts`,
       'test/unit/gossip/membership/successors.test.ts',
       'test/unit/gossip/push-pull/push-pull.test.ts',
     ],

@@ -173,6 +173,17 @@ test('tries four new ports after each probe', () => {
   assert.equal(new Set(one.dialled.map((dial) => dial.to)).size, 4)
 })
 
+test('tries ports in a cluster of 33, and none in a cluster of 34', () => {
+  const dialsAmong = (members: number) => {
+    const one = new LoneDetector()
+    one.peers(members - 1)
+    const [{ seqNo, to }] = one.nextProbe()
+    one.receive(writeAck(seqNo, null), to.split(':')[0])
+    return one.dialled.length
+  }
+  assert.deepEqual([33, 34].map(dialsAmong), [4, 0])
+})
+
 test('tries the port of each member in a small cluster until it has answered', () => {
   const one = new LoneDetector()
   one.peers(3)

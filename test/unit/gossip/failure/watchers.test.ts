@@ -10,7 +10,14 @@ import { isActive, NODE_STATE } from '../../../../src/gossip/table/protocol-rule
 import { SeededRandom } from '../../../../src/util/random.ts'
 import { writeStream } from '../../../../src/wire/framing/stream-writer.ts'
 import { writePing } from '../../../../src/wire/messages/pings.ts'
-import { alive, dead, LoneGossip, suspect } from '../../../support/actors/gossip-alone.ts'
+import {
+  alive,
+  dead,
+  LoneGossip,
+  OLD_VERSIONS,
+  suspect,
+  VERSIONS,
+} from '../../../support/actors/gossip-alone.ts'
 import { utf8 } from '../../../support/text.ts'
 
 /** A table of members named by their numbers, each at the address that `hostOf` gives. */
@@ -204,4 +211,21 @@ test('chooses no watchers before this member has started', () => {
   const { self, after } = choosing()
   self.row = -1
   assert.deepEqual(after(1_000), [])
+})
+
+test('checks a newly watched member of a large cluster only if it is a Serf agent, or if there are suspects', () => {
+  function checksAmong(members: number, versions: Uint8Array, hasSuspect = false): number {
+    const lone = new LoneGossip()
+    for (let i = 1; i < members; i++)
+      lone.receive(alive({ incarnation: 1, name: `m${i}`, port: 8_000 + i, versions }))
+    // The first member is watched at once, while the cluster is still small.
+    lone.toDetector.length = 0
+    if (hasSuspect) lone.receive(suspect('m1', 1, 'm2'))
+    lone.advance(1_100)
+    return lone.toDetector.filter(({ type }) => type === 'check').length
+  }
+  assert.ok(checksAmong(33, VERSIONS) >= 3)
+  assert.equal(checksAmong(34, VERSIONS), 0)
+  assert.ok(checksAmong(34, OLD_VERSIONS) >= 3)
+  assert.ok(checksAmong(34, VERSIONS, true) >= 3)
 })
