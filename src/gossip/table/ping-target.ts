@@ -1,3 +1,4 @@
+import { STATUS } from '../../mail/event-records.ts'
 import type { PingTarget } from '../../mail/mail.ts'
 import type { MemberTable } from './member-table.ts'
 
@@ -13,4 +14,14 @@ export function pingTargetOf(members: MemberTable, row: number): PingTarget {
     overTcp: false,
     relay: undefined,
   }
+}
+
+/** Whether a live member has the address of this failed one. A Serf agent warns about each ping for the old name. */
+export function isReplaced(members: MemberTable, row: number): boolean {
+  for (let i = 0; i < members.list.size; i++) {
+    const other = members.list.at(i)
+    if (members.status[other] !== STATUS.alive) continue
+    if (members.port[other] === members.port[row] && members.sharesAddress(row, other)) return true
+  }
+  return false
 }
