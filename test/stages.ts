@@ -19,6 +19,7 @@ export const STAGES = {
   /** `npm test`: needs Node.js alone. */
   quick: [
     'unit/',
+    'bench/schedule.test',
     'cluster/membership/killed-process.test',
     'cluster/events/query.test',
     'cluster/lifecycle/start-and-stop.test',

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { entrantsOf, Schedule } from '../../../bench/schedule.ts'
+import { entrantsOf, Schedule } from '../../bench/schedule.ts'
 
 /** The labels of all turns, from one call of `run()` for each number of rounds. */
 async function turnsOf(labels: readonly string[], calls: readonly number[]): Promise<string[]> {
