@@ -42,9 +42,9 @@ export class ExtraRoom {
       }
     }
     if (waits.length === 0) return
-    for (const { topic, caller } of stalls) {
+    for (const { topic, onProgress } of stalls) {
       this.#scopeHandlers(topic)
-      if (waits.some((wait) => isProgressOf(topic, wait))) caller.onSlow(topic)
+      if (waits.some((wait) => isProgressOf(topic, wait))) onProgress()
     }
   }
 }

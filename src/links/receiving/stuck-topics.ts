@@ -13,6 +13,8 @@ export class StuckTopics {
   readonly #reported = new Map<string, Load>()
   /** A separate clock, since `Load.idleTicks` pauses whenever a backlog's requests have all been failed. */
   #ticks = 0
+  /** The topics that were excused in the last tick, and those of this one. */
+  #excused = { last: new Set<string>(), next: new Set<string>() }
 
   constructor(context: LinkContext) {
     this.#context = context
@@ -20,7 +22,13 @@ export class StuckTopics {
 
   tick(): void {
     this.#ticks += 1
+    this.#excused = { last: this.#excused.next, next: new Set() }
     for (const [topic, { stalledAt }] of this.#reported) if (stalledAt === 0) this.#reported.delete(topic)
+  }
+
+  /** After a pause of a subscriber, its publisher's handlers can wait for minutes until a long queue has shrunk. */
+  excuse(topic: string): void {
+    this.#excused.next.add(topic)
   }
 
   /** Calls wait because a topic of a sender, or a subscription, is at its limit. */
@@ -43,7 +51,7 @@ export class StuckTopics {
   }
 
   #report(topic: string, { runningHandlers }: Load, stuck: Load, { name }: Origin): void {
-    if (this.#reported.has(topic)) return
+    if (this.#reported.has(topic) || this.#excused.last.has(topic)) return
     this.#reported.set(topic, stuck)
     const { environment } = this.#context
     // A logger is code of the application, and must not change the backlogs in the middle of a tick.

@@ -132,8 +132,8 @@ for (const [call, iterate, send] of [
       return { ...all, source, reader, iterator }
     }
 
-    for (const isAborted of [false, true])
-      test(`forwards all of its messages in a drain${isAborted ? ' that aborts its signal' : ''}`, async (t) => {
+    for (const aborted of ['', ' whose until aborts its signal', ' after its signal has aborted'])
+      test(`forwards all of its messages in a drain${aborted}`, async (t) => {
         const controller = new AbortController()
         const { sim, warnings, source, reader, iterator } = await reading(t, 400, controller.signal)
         let stored = 0
@@ -142,7 +142,8 @@ for (const [call, iterate, send] of [
           for await (const _ of iterator) await sleep(20).then(() => reader.publish('rows', 'row'))
         }
         const forwarded = forward()
-        const { how } = await sim.settled(reader.drain({ until: () => isAborted && controller.abort() }))
+        if (aborted.includes('after')) controller.abort()
+        const { how } = await sim.settled(reader.drain({ until: () => aborted && controller.abort() }))
         await sim.settled(reader.shutdown())
         await sim.settled(forwarded)
         assert.equal(how, 'done')
@@ -230,6 +231,24 @@ test('a drain finishes a loop whose messages keep arriving until it has left', a
   assert.equal(await end(reader, 'drain'), 'done')
   clearInterval(timer)
   assert.equal(read, sent)
+})
+
+test('a loop that is too slow for a drain costs a healthy handler no message', async (t) => {
+  const { sim, end, clusters } = await scene(t)
+  const [source, reader] = clusters
+  let [sent, handled] = [0, 0]
+  const loop = async () => {
+    for await (const _ of reader.messages('raw')) await sleep(1_000)
+  }
+  void loop()
+  reader.subscribe('orders', () => sleep(3_000).then(() => handled++))
+  await sim.settled(publishAll(source, 'raw', 40))
+  const timer = setInterval(() => {
+    if (source.member('n2')?.status === 'alive') void source.publish('orders').then(() => sent++)
+  }, 100)
+  assert.equal(await end(reader, 'drain'), 'deadline')
+  clearInterval(timer)
+  assert.equal(handled, sent)
 })
 
 test('a drain ignores the member events of an iterator that nobody reads', async (t) => {
@@ -325,6 +344,20 @@ describe('the warnings of a publisher', () => {
     assert.equal(warnings.length, 10)
     await sim.advance('2m')
     assert.equal(warnings.length, 20)
+  })
+
+  test('do not call a handler stuck that waits for its long queue after a pause', async (t) => {
+    const { sim, warnings, clusters } = await scene(t, 3)
+    const [source, middle, worker] = clusters
+    let handled = 0
+    worker.subscribe('rows', () => sleep(handled++ === 5 ? 10_000 : 1_000), SERIAL)
+    middle.subscribe('raw', ({ payload }) => middle.publish('rows', payload), SERIAL)
+    void publishAll(source, 'raw', 90, 2 ** 17)
+    await sim.until(() => handled === 90, '3m')
+    assert.deepEqual(
+      warnings.filter((text) => text.includes('is stuck')),
+      [],
+    )
   })
 
   test('do not appear in a rolling restart of a healthy service', async (t) => {
