@@ -10,8 +10,8 @@ import type { Played } from './player.ts'
 const SAMPLE_INTERVAL_MS = 250
 /** What is pending after this time without progress, beyond the handlers' own time, counts as lost. */
 const MAX_STANDSTILL_MS = 120_000
-/** The queue of such a consumer has figures of its own, so that its accepted difference hides no other. */
-const SLOW_CONSUMER = { handlerMs: 1_000, pauseMs: 25_000 }
+/** Such a consumer can take nothing for 4 s. It has its own figures, so that their accepted differences hide no other. */
+const SLOW_CONSUMER = { handlerMs: 1_000, pauseMs: 3_500 }
 
 interface History {
   readonly sim: Simulation
@@ -111,7 +111,7 @@ export async function playMessages(
     const pausedMs = work.pausedUntil > 0 ? pauseMs : 0
     const isSlowConsumer = sizes.handlerMs >= SLOW_CONSUMER.handlerMs || pausedMs >= SLOW_CONSUMER.pauseMs
     const figures = {
-      'lost messages': lost,
+      [isSlowConsumer ? 'messages lost with a slow consumer' : 'lost messages']: lost,
       'lost in the kill': lostInKill,
       'handled messages': work.handled,
       // A build that loses messages has less to do, so its time and its queue are no measure.

@@ -12,9 +12,11 @@ import { DISTURBANCES } from './messages.ts'
 import type { Controls, Played } from './player.ts'
 
 function messageTolerances(name: string): Row['tolerances'] {
+  // When a deadline cuts off a drain, chance decides whether one more message has fitted into the window.
+  const loss = { factor: 1.25, margin: 1, keepsZero: true }
+  const losses = { 'lost messages': loss, 'messages lost with a slow consumer': loss }
   const always = {
-    // When a deadline cuts off a drain, chance decides whether one more message has fitted into the window.
-    'lost messages': { factor: 1.25, margin: 1, keepsZero: true } as const,
+    ...losses,
     'peak queue in MiB': { factor: 1.5, margin: 2 },
     'MiB queued for a slow consumer': { factor: 1.5, margin: 2 },
   }
@@ -28,7 +30,7 @@ function messageTolerances(name: string): Row['tolerances'] {
   if (name.endsWith('restart'))
     return {
       // The queue of a cycle shows only how far it had got at the kill: a deadlocked build has the shortest.
-      ...(name.startsWith('cycle/') ? { 'lost messages': always['lost messages'] } : always),
+      ...(name.startsWith('cycle/') ? losses : always),
       'lost in the kill': { factor: 1.5, margin: 10, minShare: 0.5 },
       'handled messages': { factor: 1.25, margin: 10, isHigherBetter: true, minShare: 0.5 },
     }
