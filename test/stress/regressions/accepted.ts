@@ -1,4 +1,77 @@
-/** The figures in which this build may be worse than the previous release. */
+/** The figures in which this build may be worse than the previous release, each up to its own limit. */
 import type { AcceptedDifference } from './rule.ts'
 
-export const ACCEPTED_DIFFERENCES: readonly AcceptedDifference[] = []
+const CYCLES = /^messages\/cycle\//
+const DRAINED_CYCLES = /^messages\/cycle\/.*drain$/
+/** The programs in which a handler waits in `publish()`. */
+const STAGES = /^messages\/(pipeline|long-jobs|streamed-response|slow-beside-fast|cycle)\//
+
+/** The limit of a queue doubles up to 24 MiB. */
+const LONGEST_QUEUE = { factor: 1, margin: 24 }
+/** The five doublings of that limit take 4 s each. */
+const ALL_DOUBLINGS = { factor: 1.25, margin: 20 }
+/** A cycle that is cut off also loses the parts that it has yet to publish. */
+const CUT_OFF = { factor: 1.25, margin: 650, keepsZero: false }
+
+const ONE_RULE = 'One rule for a queue that stands still serves all programs, and no process detects cycles.'
+const SLOWER_CYCLE = `A cycle stands still for 4 s before each doubling. ${ONE_RULE}`
+const CUT_OFF_CYCLE = `A drain can reach its deadline before a slower cycle has finished, and then says so. ${ONE_RULE}`
+
+export const ACCEPTED_DIFFERENCES: readonly AcceptedDifference[] = [
+  {
+    rows: STAGES,
+    figure: 'MiB queued for a slow consumer',
+    limit: LONGEST_QUEUE,
+    measured: 'long-jobs/pause-drain with a pause of 18 s: 16 / 1.1 MiB',
+    reason: `A subscriber that takes nothing for 4 s cannot be told from a cycle. ${ONE_RULE}`,
+  },
+  {
+    rows: CYCLES,
+    figure: 'peak queue in MiB',
+    limit: { factor: 1.5, margin: 10 },
+    measured: 'cycle/pause-drain: 12 / 3.1 MiB',
+    reason: `A doubling can give a cycle more room than it needs. ${ONE_RULE}`,
+  },
+  {
+    rows: CYCLES,
+    figure: 'seconds to finish',
+    limit: ALL_DOUBLINGS,
+    measured: 'cycle/calm: 16 / 2.7 s',
+    reason: SLOWER_CYCLE,
+  },
+  {
+    rows: DRAINED_CYCLES,
+    figure: 'seconds to drain',
+    limit: { factor: 1.25, margin: 14 },
+    measured: 'cycle/consumer-drain: 17 / 4.7 s',
+    reason: SLOWER_CYCLE,
+  },
+  {
+    rows: DRAINED_CYCLES,
+    figure: 'seconds to drain to a slow consumer',
+    limit: { factor: 1.25, margin: 8 },
+    measured: 'cycle/pause-drain with a pause of 17 s: 7.5 / 3.3 s',
+    reason: SLOWER_CYCLE,
+  },
+  {
+    rows: DRAINED_CYCLES,
+    figure: 'unfinished drains',
+    limit: { factor: 1, margin: 1 },
+    measured: 'cycle/drain with messages of 85 kB: the deadline / done after 15 s',
+    reason: CUT_OFF_CYCLE,
+  },
+  {
+    rows: DRAINED_CYCLES,
+    figure: 'lost messages',
+    limit: CUT_OFF,
+    measured: 'cycle/drain with messages of 85 kB: 153 / 0, and of 167 kB: 648 / 34',
+    reason: CUT_OFF_CYCLE,
+  },
+  {
+    rows: DRAINED_CYCLES,
+    figure: 'messages lost with a slow consumer',
+    limit: { ...CUT_OFF, margin: 50 },
+    measured: 'cycle/pause-drain with handlers of 9 s: 180 / 156',
+    reason: CUT_OFF_CYCLE,
+  },
+]

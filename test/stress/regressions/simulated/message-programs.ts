@@ -270,7 +270,7 @@ export const PROGRAMS: Readonly<Record<string, MessageProgram>> = {
       (cluster, work) => work.produce(work.sizes.count, () => work.publish(cluster, 'raw')),
       (cluster, work) =>
         work.iterate(cluster, 'raw', async () => {
-          await sleep(work.sizes.handlerMs / 2)
+          await sleep(work.sizes.handlerMs)
           await work.publish(cluster, 'rows')
         }),
       (cluster, work) => work.iterate(cluster, 'rows', () => work.store()),

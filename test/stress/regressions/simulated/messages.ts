@@ -112,6 +112,7 @@ export async function playMessages(
     const isSlowConsumer = sizes.handlerMs >= SLOW_CONSUMER.handlerMs || pausedMs >= SLOW_CONSUMER.pauseMs
     const figures = {
       [isSlowConsumer ? 'messages lost with a slow consumer' : 'lost messages']: lost,
+      'lost although the drain was done': history.drain?.isDone ? lost : undefined,
       'lost in the kill': lostInKill,
       'handled messages': work.handled,
       // A build that loses messages has less to do, so its time and its queue are no measure.

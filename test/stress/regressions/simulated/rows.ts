@@ -23,6 +23,8 @@ function messageTolerances(name: string): Row['tolerances'] {
   if (name.endsWith('drain'))
     return {
       ...always,
+      // A drain may cut off a cycle, but only if its result says so.
+      ...(name.startsWith('cycle/') && { 'lost although the drain was done': loss }),
       'unfinished drains': { factor: 1, margin: 0 },
       'seconds to drain': { factor: 1.25, margin: 2 },
       'seconds to drain to a slow consumer': { factor: 1.25, margin: 2 },
