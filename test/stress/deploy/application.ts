@@ -29,7 +29,7 @@ export interface StartOrder {
   isBusy: boolean
   /** Otherwise it publishes to each member by name. Its links then load no topics, and open in another way. */
   broadcasts: boolean
-  /** Whether it also calls the owners of keys with the retry loop of the guide. */
+  /** Whether it also calls the owners of keys with `requestOwner()`, which builds before 1.0 lack. */
   callsOwners: boolean
 }
 
@@ -37,6 +37,7 @@ interface Numbered {
   from: string
   number: number
   sentAt: number
+  isRepeatable?: boolean
 }
 
 const TICK_MS = 30
@@ -45,6 +46,8 @@ const MIN_STALL_MS = 10
 /** A busy application blocks each turn of its event loop for this long. */
 const BUSY_TURN_MS = 250
 const KEYS = 64
+/** It covers several attempts. A process without CPU time would refuse a later one for its deadline. */
+const OWNER_CALL_TIMEOUT_MS = 15_000
 /** With 1,024 handlers at a time, this backlog outlasts a leave, and exceeds the window of a link. */
 const SLOW = { messages: 5_000, padding: 'x'.repeat(2_000), handlerMs: 1_200 }
 
@@ -131,8 +134,8 @@ function listen(): void {
 
 function subscribe(): Promise<unknown> {
   const handle = (message: Folkmoot.Message) => {
-    const { from, number, sentAt } = message.json<Numbered>()
-    record({ type: 'handle', topic: message.topic, from, number })
+    const { from, number, sentAt, isRepeatable } = message.json<Numbered>()
+    record({ type: 'handle', topic: message.topic, from, number, isRepeatable })
     if (message.headers.number !== String(number))
       record({ type: 'damaged', topic: message.topic, from, number })
     if (message.topic === NEWS) latestNews.set(from, sentAt)
@@ -158,16 +161,16 @@ function publishNews(): void {
     void cluster.publish(NEWS, payload, { name, headers: headersOf(payload) })
 }
 
-async function request(
-  to: Folkmoot.Member | string | undefined,
-  payload: Numbered,
-  key?: string,
+/** `member` gets the first attempt. */
+async function recordRequest(
+  member: string,
+  { number, sentAt }: Numbered,
+  send: () => Promise<Folkmoot.Reply>,
 ): Promise<void> {
-  const { number, sentAt } = payload
   recordView()
-  record({ type: 'request', number, member: (typeof to === 'object' ? to.name : to) ?? '' })
+  record({ type: 'request', number, member })
   try {
-    const reply = await cluster.request(to, ECHO, payload, { key, headers: headersOf(payload) })
+    const reply = await send()
     record({ type: 'response', number })
     latestAnswer.set(reply.text(), sentAt)
   } catch (error) {
@@ -178,20 +181,20 @@ async function request(
   }
 }
 
-/** The retry loop of the messaging guide. */
+function request(member: string, payload: Numbered, key?: string): Promise<void> {
+  const options = { key, headers: headersOf(payload) }
+  return recordRequest(member, payload, () => cluster.request(member, ECHO, payload, options))
+}
+
 async function callOwner(key: string): Promise<void> {
-  for (let attempt = 1; ; attempt++) {
-    const payload = numbered(ECHO)
-    try {
-      await request(cluster.owner(key), payload, key)
-      return record({ type: 'call', number: payload.number, hasFailed: false })
-    } catch (error) {
-      const isSafe = error instanceof folkmoot.RequestFailed && !error.mayHaveRun
-      if (!isSafe || error.reason === 'full' || error.reason === 'timeout' || attempt === 5)
-        return record({ type: 'call', number: payload.number, hasFailed: true })
-      await sleep(100 * attempt * (1 + Math.random()))
-    }
-  }
+  const payload = { ...numbered(ECHO), isRepeatable: true }
+  const options = { headers: headersOf(payload), timeout: OWNER_CALL_TIMEOUT_MS }
+  const send = () => cluster.requestOwner(key, ECHO, payload, options)
+  const hasFailed = await recordRequest(cluster.owner(key)?.name ?? '', payload, send).then(
+    () => false,
+    () => true,
+  )
+  record({ type: 'call', number: payload.number, hasFailed })
 }
 
 /** Members get requests whatever their status, so the first one arrives as soon as a port opens. */
@@ -203,7 +206,7 @@ function sendTraffic(tick: number): void {
     () => undefined,
   )
   if (tick % 2 === 0) publishNews()
-  else if (callsOwners && takesCalls) {
+  else if (callsOwners && takesCalls && 'requestOwner' in cluster) {
     const call = callOwner(`key ${(tick >> 1) % KEYS}`).finally(() => calls.delete(call))
     calls.add(call)
   }

@@ -26,9 +26,10 @@ export type Happening =
   | { type: 'request'; number: number; member: string }
   | { type: 'response'; number: number }
   | { type: 'rejection'; number: number; reason: string; mayHaveRun: boolean }
-  /** The retry loop has ended with this request. */
+  /** The request with this number was a call of `requestOwner()`, and has ended. */
   | { type: 'call'; number: number; hasFailed: boolean }
-  | { type: 'handle'; topic: string; from: string; number: number }
+  /** `isRepeatable`: a call of `requestOwner()`, whose later attempts can arrive after newer requests. */
+  | { type: 'handle'; topic: string; from: string; number: number; isRepeatable?: boolean | undefined }
   /** It came with other headers than were sent. */
   | { type: 'damaged'; topic: string; from: string; number: number }
   | { type: 'messages-lost'; member: string }

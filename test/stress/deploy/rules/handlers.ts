@@ -23,7 +23,8 @@ export function noDisorder({ lives }: Timeline): Finding {
   const finding = new Finding()
   for (const life of lives) {
     const latest = new Map<string, number>()
-    for (const { topic, from, number, at } of life.all('handle')) {
+    for (const { topic, from, number, at, isRepeatable } of life.all('handle')) {
+      if (isRepeatable) continue
       const stream = `${from} ${topic}`
       const before = latest.get(stream) ?? 0
       finding.observe(
