@@ -2,6 +2,7 @@
 import type { AcceptedDifference } from './rule.ts'
 
 const CYCLES = /^messages\/cycle\//
+const UNDRAINED_CYCLES = /^messages\/cycle\/(calm|pause|restart)$/
 const DRAINED_CYCLES = /^messages\/cycle\/.*drain$/
 /** The programs in which a handler waits in `publish()`. */
 const STAGES = /^messages\/(pipeline|long-jobs|streamed-response|slow-beside-fast|cycle)\//
@@ -15,6 +16,7 @@ const CUT_OFF = { factor: 1.25, margin: 650, keepsZero: false }
 
 const ONE_RULE = 'One rule for a queue that stands still serves all programs, and no process detects cycles.'
 const SLOWER_CYCLE = `A cycle stands still for 4 s before each doubling. ${ONE_RULE}`
+const OVERSIZED_CYCLE = `A queue grows to 24 MiB instead of 48. Both ends report what a larger cycle drops. ${ONE_RULE}`
 const CUT_OFF_CYCLE = `A drain can reach its deadline before a slower cycle has finished, and then says so. ${ONE_RULE}`
 
 export const ACCEPTED_DIFFERENCES: readonly AcceptedDifference[] = [
@@ -38,6 +40,20 @@ export const ACCEPTED_DIFFERENCES: readonly AcceptedDifference[] = [
     limit: ALL_DOUBLINGS,
     measured: 'cycle/calm: 16 / 2.7 s',
     reason: SLOWER_CYCLE,
+  },
+  ...['lost messages', 'messages lost with a slow consumer'].map((figure) => ({
+    rows: UNDRAINED_CYCLES,
+    figure,
+    limit: { factor: 1.25, margin: 160, keepsZero: false },
+    measured: 'a cycle of 546 messages that does not fit in its queues: 158 / 0',
+    reason: OVERSIZED_CYCLE,
+  })),
+  {
+    rows: UNDRAINED_CYCLES,
+    figure: 'handled messages',
+    limit: { factor: 1.5, margin: 0 },
+    measured: 'the same cycle: 388 / 546',
+    reason: OVERSIZED_CYCLE,
   },
   {
     rows: DRAINED_CYCLES,

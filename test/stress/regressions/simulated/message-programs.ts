@@ -68,6 +68,9 @@ export class Work {
   readonly sizes: Sizes
   /** The number of handlers that each message has yet to pass. */
   readonly pending = new Map<number, number>()
+  /** The messages of members that had seen the draining member leave, so that they were not sent to it. */
+  readonly afterLeave = new Set<number>()
+  drainingMember: string | undefined
   sent = 0
   handled = 0
   lastHandledAt = 0
@@ -88,6 +91,9 @@ export class Work {
     const payload = Buffer.alloc(bytes)
     payload.writeUInt32BE(this.sent)
     payload[4] = depth
+    const { drainingMember: name = cluster.localMember().name } = this
+    if (name !== cluster.localMember().name && cluster.member(name)?.status !== 'alive')
+      this.afterLeave.add(this.sent)
     this.pending.set(this.sent++, receivers)
     await cluster.publish(topic, payload)
   }

@@ -46,6 +46,7 @@ async function drain(history: History, position: number): Promise<void> {
   const node = sim.nodes[sim.nodes.length - position]
   await sim.advance(workMs / 3)
   work.isStopped = true
+  work.drainingMember = node.name
   const startedAt = sim.now
   const { how } = await sim.settled(node.cluster.drain())
   history.drain = { isDone: how === 'done', durationMs: sim.now - startedAt }
@@ -106,13 +107,14 @@ export async function playMessages(
     // A job that a drain has cut off also loses the parts that it has yet to publish.
     const unpublished = history.drain && totalMessages ? totalMessages(sizes) - work.sent : 0
     const lost = work.pending.size - lostInKill + unpublished
+    const lostBeforeLeave = [...work.pending.keys()].filter((id) => !work.afterLeave.has(id)).length
     // A drain is short if the queue that it would have waited for was dropped before it.
     const drained = history.drain?.isDone && work.pending.size > 0 ? undefined : history.drain
     const pausedMs = work.pausedUntil > 0 ? pauseMs : 0
     const isSlowConsumer = sizes.handlerMs >= SLOW_CONSUMER.handlerMs || pausedMs >= SLOW_CONSUMER.pauseMs
     const figures = {
       [isSlowConsumer ? 'messages lost with a slow consumer' : 'lost messages']: lost,
-      'lost although the drain was done': history.drain?.isDone ? lost : undefined,
+      'lost although the drain was done': history.drain?.isDone ? lostBeforeLeave : undefined,
       'lost in the kill': lostInKill,
       'handled messages': work.handled,
       // A build that loses messages has less to do, so its time and its queue are no measure.
