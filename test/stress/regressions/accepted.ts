@@ -8,7 +8,7 @@ const DRAINED_CYCLES = /^messages\/cycle\/.*drain$/
 const STAGES = /^messages\/(pipeline|long-jobs|streamed-response|slow-beside-fast|cycle)\//
 
 /** The limit of a queue doubles up to 24 MiB. */
-const LONGEST_QUEUE = { factor: 1, margin: 24 }
+const MAX_QUEUE_MIB = { factor: 1, margin: 24 }
 /** The five doublings of that limit take 4 s each. */
 const ALL_DOUBLINGS = { factor: 1.25, margin: 20 }
 /** A cycle that is cut off also loses the parts that it has yet to publish. */
@@ -23,7 +23,7 @@ export const ACCEPTED_DIFFERENCES: readonly AcceptedDifference[] = [
   {
     rows: STAGES,
     figure: 'MiB queued for a slow consumer',
-    limit: LONGEST_QUEUE,
+    limit: MAX_QUEUE_MIB,
     measured: 'long-jobs/pause-drain with a pause of 18 s: 16 / 1.1 MiB',
     reason: `A subscriber that takes nothing for 4 s cannot be told from a cycle. ${ONE_RULE}`,
   },
