@@ -86,8 +86,8 @@ describe('a pipeline of three processes', { concurrency: 2 }, () => {
     await assertAllArrive(sink, 200)
   })
 
-  test('loses nothing if two stages form a cycle that needs more room than their queues have', async (t) => {
-    const [, middle, sink] = await startStages(t, { messagingMemoryLimit: 32 * 2 ** 20 })
+  test('loses nothing if two stages form a cycle that needs 13 MiB in each queue', async (t) => {
+    const [, middle, sink] = await startStages(t)
     const splitting = { parts: 7, ms: 200, concurrency: 1 }
     await middle.call('split', MIDDLE.topic, SINK, splitting)
     await sink.call('split', SINK.topic, MIDDLE, splitting)

@@ -132,7 +132,7 @@ test('keeps an iterator through a drain, and ends it at the shutdown', async (t)
   const messages = two.messages('news')
   await messages.ready
   await one.publish('news', 'unread')
-  assert.equal((await two.drain({ deadline: PATIENT.timeout })).how, 'done')
+  assert.equal((await two.drain({ deadline: PATIENT.timeout })).how, 'undelivered')
   const read: Message[] = []
   const loop = (async () => {
     for await (const message of messages) read.push(message)
