@@ -32,7 +32,7 @@ export async function warmUp(
   throwIfAborted('warmUp', signal)
   const members = select({ ready: true, ...filter }).filter(({ status }) => status === 'alive')
   const { controller, unlink } = linkedController(signal, ending)
-  await links.warmUps.run(members, timeout, controller.signal)
+  await Promise.all([links.warmUps.run(members, timeout, controller.signal), links.rehearse(timeout)])
   unlink()
   throwIfAborted('warmUp', signal)
 }
