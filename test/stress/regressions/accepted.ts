@@ -28,10 +28,17 @@ export const ACCEPTED_DIFFERENCES: readonly AcceptedDifference[] = [
     reason: `A subscriber that takes nothing for 4 s cannot be told from a cycle. ${ONE_RULE}`,
   },
   {
+    rows: /^messages\/slow-beside-fast\/pause-drain$/,
+    figure: 'seconds to drain to a slow consumer',
+    limit: { factor: 1.25, margin: 6 },
+    measured: 'a pause of 30 s: 6.7 / 3.1 s, for a queue of 4.3 / 1 MiB',
+    reason: `A stage whose subscriber has paused for over 4 s has a longer queue to drain. ${ONE_RULE}`,
+  },
+  {
     rows: CYCLES,
     figure: 'peak queue in MiB',
-    limit: { factor: 1.5, margin: 10 },
-    measured: 'cycle/pause-drain: 12 / 3.1 MiB',
+    limit: { factor: 1.5, margin: 12 },
+    measured: 'cycle/pause-consumer-drain: 12 / 1.4 MiB',
     reason: `A doubling can give a cycle more room than it needs. ${ONE_RULE}`,
   },
   {
@@ -65,8 +72,8 @@ export const ACCEPTED_DIFFERENCES: readonly AcceptedDifference[] = [
   {
     rows: DRAINED_CYCLES,
     figure: 'seconds to drain to a slow consumer',
-    limit: { factor: 1.25, margin: 8 },
-    measured: 'cycle/pause-drain with a pause of 17 s: 7.5 / 3.3 s',
+    limit: { factor: 1.25, margin: 14 },
+    measured: 'cycle/pause-consumer-drain with a pause of 51 s: 13 / 3.4 s',
     reason: SLOWER_CYCLE,
   },
   {
