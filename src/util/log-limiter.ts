@@ -1,39 +1,38 @@
 /**
- * Rate-limits warnings that could repeat forever: one per subject and 20 in total every 10 minutes.
- * Suppressed warnings are counted.
- *
- * At most 1,024 subjects are tracked. Warnings about further ones are suppressed until old ones
- * expire.
+ * Rate-limits warnings that could repeat forever: one per subject, and by default 20 in total, in any
+ * 10 minutes.
  */
 import type { Counters } from './counters.ts'
 import { Throttle } from './rate-limits.ts'
 
 /** The minimum time between two warnings about one subject. */
 export const WARN_INTERVAL_MS = 600_000
-const MAX_LINES = 20
-const MAX_SUBJECTS = 1_024
+const DEFAULT_MAX_LINES = 20
 
 export class LimitedLog {
   readonly #log: Log
-  readonly #counters: Counters
+  readonly #counters: Counters | undefined
+  readonly #maxLines: number
   /** The time of the last warning about each subject, oldest first. */
   readonly #lastAt = new Map<string, number>()
-  /** The times of the last warnings, oldest first. */
-  #lines: number[] = []
 
-  constructor(log: Log, counters: Counters) {
+  /** `counters` counts the suppressed warnings. */
+  constructor(log: Log, counters: Counters | undefined, maxLines: number = DEFAULT_MAX_LINES) {
     this.#log = log
     this.#counters = counters
+    this.#maxLines = maxLines
   }
 
-  /** `subject` identifies the problem, for example a kind of error and the peer that causes it. */
-  warn(subject: string, text: string, now: number): void {
+  /**
+   * `subject` identifies the problem, for example a kind of error and the peer that causes it.
+   * On a hot path, pass a function as `text`: it is not called for a suppressed warning.
+   */
+  warn(subject: string, text: string | (() => string), now: number): void {
     this.#lapse(now)
-    const isFull = this.#lines.length >= MAX_LINES || this.#lastAt.size >= MAX_SUBJECTS
-    if (this.#lastAt.has(subject) || isFull) return this.#counters.add('warnings.withheld')
+    if (this.#lastAt.size >= this.#maxLines || this.#lastAt.has(subject))
+      return this.#counters?.add('warnings.withheld')
     this.#lastAt.set(subject, now)
-    this.#lines.push(now)
-    this.#log('warn', text)
+    this.#log('warn', typeof text === 'string' ? text : text())
   }
 
   #lapse(now: number): void {
@@ -41,7 +40,6 @@ export class LimitedLog {
       if (now - at < WARN_INTERVAL_MS) break
       this.#lastAt.delete(subject)
     }
-    this.#lines = this.#lines.filter((at) => now - at < WARN_INTERVAL_MS)
   }
 }
 

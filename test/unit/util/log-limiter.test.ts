@@ -16,3 +16,19 @@ test('limits warnings about one subject and in total', () => {
   warnings.warn('a', 'again', WARN_INTERVAL_MS + 300)
   assert.equal(said.at(-1), 'again')
 })
+
+test('keeps a given limit in any interval, and builds no text for a suppressed warning', () => {
+  const [built, said]: string[][] = [[], []]
+  const warnings = new LimitedLog((_level, text) => said.push(text), undefined, 2)
+  const warn = (subject: string, now: number) => {
+    const text = () => {
+      built.push(subject)
+      return subject
+    }
+    warnings.warn(subject, text, now)
+  }
+  for (const [now, subject] of ['a', 'a', 'b', 'c'].entries()) warn(subject, now)
+  for (const subject of ['b', 'd', 'e']) warn(subject, WARN_INTERVAL_MS)
+  assert.deepEqual(said, ['a', 'b', 'd'])
+  assert.deepEqual(built, said)
+})
