@@ -3,7 +3,7 @@
  * releases accepted it. So it causes a warning at the call, and is corrected where the intent is clear.
  */
 import { constants } from 'node:os'
-import { type DrainOptions, isUntil, MAX_DEADLINE_MS } from '../cluster/lifecycle.ts'
+import { type DrainOptions, isUntil, MAX_DEADLINE_MS } from '../cluster/drain.ts'
 import { ignoredOptions } from '../options/ignored-options.ts'
 import { messageOf } from '../util/error-text.ts'
 import { isGetter } from '../util/getters.ts'

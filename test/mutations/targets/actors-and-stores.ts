@@ -42,6 +42,6 @@ export const STORES: Area = {
 }
 
 export const LIFECYCLE: Area = {
-  sources: ['src/cluster/lifecycle.ts'],
+  sources: ['src/cluster/lifecycle.ts', 'src/cluster/drain.ts'],
   tests: ['test/unit/cluster/lifecycle.test.ts', 'test/unit/stores/lead/leading.test.ts'],
 }

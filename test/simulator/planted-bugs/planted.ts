@@ -201,10 +201,10 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
     trial: 'links, blocked',
   },
   'a drain does not wait for message handlers': {
-    source: 'src/cluster/lifecycle.ts',
+    source: 'src/cluster/drain.ts',
     changes: [
-      ['links.ending.handled() : links.ending.finishReceiving()', 'Promise.resolve() : Promise.resolve()'],
-      ['links.ending.finishSending()', 'undefined'],
+      ['links.ending.finishReceiving() : links.ending.handled(isReading)', 'undefined : undefined'],
+      ['links.ending.finishSending(isReading)', 'undefined'],
     ],
     trial: 'links, drain',
   },

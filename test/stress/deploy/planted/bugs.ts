@@ -10,11 +10,12 @@ export interface PlantedBug extends Bug {
 }
 
 const MESSAGING = 'src/cluster/messaging.ts'
-const LIFECYCLE = 'src/cluster/lifecycle.ts'
+const DRAIN = 'src/cluster/drain.ts'
 const PUBLISH =
   'return sender.publish(topic, payload, to, { process: processId, headers, subject, audience })'
 const NEVER_UNDELIVERED = ['links.ending.mayLackSince(startedAt)', 'false'] as const
 const NO_WAIT_FOR_SENDING = ['done.then(() => links.ending.finishSending(isReading))', 'done'] as const
+const NO_WAIT_AT_SHUTDOWN = ['links.ending.onDrainEnded()', 'links.sender.hasPublished = false'] as const
 const MEMBERS_CHANGED = 'this.links.onMembersChanged(this.mirror.takeChanges())'
 
 /** `wrong` takes the place of every 20th call. */
@@ -70,8 +71,8 @@ export const PLANTED_BUGS: Record<Rule, PlantedBug> = {
   },
   'no false departure': {
     what: 'drain() does not leave, so the member fails',
-    source: LIFECYCLE,
-    changes: [['const { told } = await this.leave()', 'const told = 0']],
+    source: DRAIN,
+    changes: [['const { told } = await this.#owner.leave()', 'const told = 0']],
     steps: ['drain', 'drain'],
   },
   progress: {
@@ -82,14 +83,14 @@ export const PLANTED_BUGS: Record<Rule, PlantedBug> = {
   },
   'a drain delivers its messages': {
     what: 'drain() neither waits for its messages nor reports them',
-    source: LIFECYCLE,
-    changes: [NO_WAIT_FOR_SENDING, ['await links.ending.settleMessages()', ''], NEVER_UNDELIVERED],
+    source: DRAIN,
+    changes: [NO_WAIT_FOR_SENDING, NO_WAIT_AT_SHUTDOWN, NEVER_UNDELIVERED],
     // The first step takes the subscriber past its own start, which excuses a loss.
     steps: ['drain', 'short life beside a blocked subscriber'],
   },
   'a drain handles earlier messages': {
     what: 'drain() does not wait for a backlog',
-    source: LIFECYCLE,
+    source: DRAIN,
     changes: [
       ['links.ending.finishReceiving() : links.ending.handled(isReading)', 'undefined : undefined'],
       NO_WAIT_FOR_SENDING,
@@ -99,7 +100,7 @@ export const PLANTED_BUGS: Record<Rule, PlantedBug> = {
   },
   'no failed call': {
     what: 'drain() closes its links long before it sets its tag',
-    source: LIFECYCLE,
+    source: DRAIN,
     changes: [
       [
         'const published = ownTags.setDraining()',
@@ -113,7 +114,7 @@ export const PLANTED_BUGS: Record<Rule, PlantedBug> = {
   },
   'every drain is done': {
     what: 'the default deadline is 0',
-    source: LIFECYCLE,
+    source: DRAIN,
     changes: [['const DEFAULT_DEADLINE_MS = 20_000', 'const DEFAULT_DEADLINE_MS = 0']],
     steps: ['drain'],
     isRolling: true,
