@@ -284,6 +284,8 @@ function drainWarning(how: keyof typeof PROBLEMS, error: unknown, causes: Causes
     `drain: the result is "${how}": ${problem}${how === 'failed' ? `: ${messageOf(error)}` : ''}`,
     how === 'undelivered' || pending.length === 0 ? '' : `It was still waiting for ${pending.join('; ')}`,
     describeLateJobs(lateJobs),
+    // The shutdown does not warn after a drain that has, so every result names the losses.
+    how === 'undelivered' || losses.length === 0 ? '' : `In addition, ${losses.join('; ')}`,
   ]
     .filter((sentence) => sentence !== '')
     .join('. ')

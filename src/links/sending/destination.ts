@@ -173,7 +173,7 @@ export class Destination implements PeerGroup {
       if (isCovered && ledger.lastLossAt >= time) return LOSS_REASONS[ledger.lossReason]
       if (!mayReceive || isSettled) continue
       return dialError === undefined
-        ? 'they were published too late in the drain to be confirmed'
+        ? 'they were published too late, or the member was too slow to confirm them'
         : `no link could be opened: ${dialError}`
     }
     return undefined

@@ -294,7 +294,8 @@ describe('the warning of a drain that runs out of time', () => {
       warnings.at(-1),
       'drain: the result is "deadline": the time ran out before all work had finished. It was still waiting for until; ' +
         'handlers of the topics "hangs"; listeners of the queries "load"; loops over messages("unread"); ' +
-        'the requests "lookup" to "n2"; the queues for "n3"',
+        'the requests "lookup" to "n2"; the queues for "n3". ' +
+        'In addition, messages to "n3" may be missing: they were published too late, or the member was too slow to confirm them',
     )
   })
 
@@ -311,6 +312,44 @@ describe('the warning of a drain that runs out of time', () => {
     assert.match(warnings[0], /^[ -~]{0,450} and 497 more$/)
   })
 })
+
+for (const [how, finish] of [
+  ['deadline', NEVER],
+  ['failed', () => assert.fail('no server')],
+] as const)
+  describe(`a drain whose result is ${how}`, () => {
+    /** The only warning of a drain and a shutdown of the worker, which gives up its messages in `until`. */
+    async function warningOf(t: TestContext, receive: (worker: Cluster) => () => unknown): Promise<string> {
+      const { sim, warnings, clusters } = await scene(t)
+      const [script, worker] = clusters
+      const giveUp = receive(worker)
+      await sim.settled(publishAll(script, 'jobs', 100))
+      await sim.advance('1s')
+      const until = () => Promise.resolve(giveUp()).then(finish)
+      assert.equal((await sim.settled(worker.drain({ until }))).how, how)
+      await sim.settled(worker.shutdown())
+      assert.equal(warnings.length, 1)
+      return warnings[0]
+    }
+
+    test('names the unread messages of a loop that was left', async (t) => {
+      const warning = await warningOf(t, (worker) => {
+        const iterator = worker.messages('jobs')
+        return async () => {
+          for await (const _ of iterator) break
+        }
+      })
+      assert.match(warning, /messages were left unread in messages\("jobs"\)/)
+    })
+
+    test('names the backlog of a subscription that was closed', async (t) => {
+      const warning = await warningOf(t, (worker) => {
+        const subscription = worker.subscribe('jobs', () => sleep(1_000), SERIAL)
+        return () => subscription.close()
+      })
+      assert.match(warning, /messages from "n1" may be missing: a subscription to "jobs" was closed/)
+    })
+  })
 
 describe('the warnings of a publisher', () => {
   for (const [cause, stall] of [
