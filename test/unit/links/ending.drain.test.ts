@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { InboundLink } from '../../../src/links/receiving/inbound-link.ts'
 import { Peer } from '../../../src/links/sending/peer.ts'
+import { Backlog } from '../../../src/socket-io/backlog.ts'
 import { type LinkProcess, LinkWorld } from '../../support/link-world.ts'
 import { numbers, pair, resultOf, WITH_KEY } from './scene.ts'
 
@@ -271,4 +272,20 @@ test('reports nothing if a caller that stays has given up an unopened link', asy
   b.unblock()
   await world.run(10_000)
   assert.deepEqual(b.log, [])
+})
+
+test("waits for the Socket.IO adapter's backlog, also while the links have nothing to send", async () => {
+  const { world, a, b } = await pair()
+  let handled = 0
+  await world.outcome(b.subscribe('news', () => void handled++).ready)
+  const { memory } = a.links
+  // The adapter continues late, so the links run empty between two of its windows.
+  const backlog = new Backlog(async (topic, payload) => {
+    await a.publish(topic, payload)
+    await world.sleep(2_000)
+  }, memory)
+  for (let i = 0; i < 20; i++) backlog.add('news', new Uint8Array(1_000_000), undefined)
+  assert.ok(memory.backlog.bytes > 0)
+  assert.equal(await drain(a), 'done')
+  assert.equal(handled, 20)
 })
