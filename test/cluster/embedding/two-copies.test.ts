@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { cpSync, symlinkSync } from 'node:fs'
-import { createServer } from 'node:http'
+import { createServer, type RequestListener } from 'node:http'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
@@ -36,13 +36,30 @@ async function assertHasMetrics(t: TestContext, cluster: Cluster): Promise<void>
   assert.match(await registry.metrics(), /^folkmoot_/m)
 }
 
-async function assertHasDashboard(t: TestContext, cluster: Cluster): Promise<void> {
-  const server = createServer(dashboard(cluster, { open: true })).listen(0, '127.0.0.1')
+async function responseOf(t: TestContext, listener: RequestListener, path: string): Promise<Response> {
+  const server = createServer(listener).listen(0, '127.0.0.1')
   t.after(() => server.close().closeAllConnections())
   await once(server, 'listening')
-  const response = await fetch(`http://127.0.0.1:${Object(server.address()).port}/v1/members`)
+  return fetch(`http://127.0.0.1:${Object(server.address()).port}${path}`)
+}
+
+async function assertHasDashboard(t: TestContext, cluster: Cluster): Promise<void> {
+  const response = await responseOf(t, dashboard(cluster, { open: true }), '/v1/members')
   assert.equal(response.status, 200)
   assert.match(await response.text(), /"one"/)
+}
+
+async function assertHasAgent(t: TestContext, cluster: Cluster): Promise<void> {
+  const client = await connect((await serveAgent(cluster, { address: '127.0.0.1:0' })).address)
+  t.after(() => client.shutdown())
+  await client.setTags({ role: 'web' })
+  assert.equal(cluster.localMember().tags.role, 'web')
+}
+
+async function assertServesAddOns(t: TestContext, cluster: Cluster): Promise<void> {
+  await assertHasAgent(t, cluster)
+  await assertHasMetrics(t, cluster)
+  await assertHasDashboard(t, cluster)
 }
 
 test('all add-ons work with a Cluster of another copy', async (t) => {
@@ -64,13 +81,7 @@ test('all add-ons work with a Cluster of another copy', async (t) => {
   cluster.emit('messages-lost', { type: 'messages-lost', source: 'one' })
   assert.ok(warnings.includes('socket.io: messages from one may have been lost'))
 
-  const client = await connect((await serveAgent(cluster, { address: '127.0.0.1:0' })).address)
-  t.after(() => client.shutdown())
-  await client.setTags({ role: 'web' })
-  assert.equal(cluster.localMember().tags.role, 'web')
-
-  await assertHasMetrics(t, cluster)
-  await assertHasDashboard(t, cluster)
+  await assertServesAddOns(t, cluster)
 })
 
 if (IS_RELEASE)
@@ -78,12 +89,7 @@ if (IS_RELEASE)
     const cluster = await memberOf(t, join(releasedFolder('0.5.0'), 'lib', 'index.js'))
     await typed(cluster, { events: { load: z.number() } }).userEvent('load', 5)
     await createAdapter(cluster)
-    const client = await connect((await serveAgent(cluster, { address: '127.0.0.1:0' })).address)
-    t.after(() => client.shutdown())
-    await client.setTags({ role: 'web' })
-    assert.equal(cluster.localMember().tags.role, 'web')
-    await assertHasMetrics(t, cluster)
-    await assertHasDashboard(t, cluster)
+    await assertServesAddOns(t, cluster)
   })
 
 if (IS_RELEASE)
@@ -94,9 +100,6 @@ if (IS_RELEASE)
     await assert.rejects(createAdapter(cluster), refusal)
     await assert.rejects(serveAgent(cluster, { address: '127.0.0.1:0' }), refusal)
     assert.throws(() => dashboard(cluster, { open: true }), { ...refusal, message: /0\.4 or newer/ })
-    const server = createServer(health(cluster)).listen(0, '127.0.0.1')
-    t.after(() => server.close().closeAllConnections())
-    await once(server, 'listening')
-    assert.equal((await fetch(`http://127.0.0.1:${Object(server.address()).port}/readyz`)).status, 200)
+    assert.equal((await responseOf(t, health(cluster), '/readyz')).status, 200)
     await assertHasMetrics(t, cluster)
   })
