@@ -63,7 +63,7 @@ export interface Numbers {
   gossipNodes: number
   /**
    * The maximum number of additional rounds per second, which send new messages immediately. 0
-   * disables them, as in Serf.
+   * disables them, as in Serf, and also makes a large cluster gossip its joins, tags and leaves.
    * @default 500
    */
   extraGossipRounds: number

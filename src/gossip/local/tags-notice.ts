@@ -29,11 +29,12 @@ export class TagsNotice {
 
   /** The command `tell-tags`. It completes when no acks are pending. */
   start(id: number): void {
-    const { members, self, outbox } = this.#context
+    const { members, self, outbox, news } = this.#context
     this.#commands.push(id)
     this.#incarnation = members.incarnation.get(self.row)
     writeAlive(this.#writer.reset(), members.fields(self.row))
-    outbox.toDetector({ type: 'tags-changed', bytes: this.#writer.copy(), incarnation: this.#incarnation })
+    const messages = [this.#writer.copy()]
+    outbox.toDetector({ type: 'tags-changed', messages, isNews: news.isOn, incarnation: this.#incarnation })
   }
 
   receive(mail: Mail<'tags-acked' | 'tags-noticed' | 'mirrors-reached'>): void {

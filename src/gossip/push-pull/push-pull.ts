@@ -85,7 +85,7 @@ export class PushPull {
     return {
       kind: 'push-pull',
       write: (side) => this.#encodeState(exchange.reason, ip, side),
-      answered: (state) => tasks.add(this.#mergeAnswer(state, exchange, done)),
+      answered: (state) => tasks.add(this.#mergeAnswer(state, exchange, clock.now - startedAt, done)),
       failed: done,
     }
   }
@@ -101,15 +101,20 @@ export class PushPull {
   ): Generator<void, void> {
     const reason = state.join ? 'join' : 'sync'
     this.#streams.answer(stream, yield* this.#encodeState(reason, stream.ip, 'reply'))
-    const merged = yield* this.#merger.merge(state, 'unasked', reason, stream.ip)
+    const merged = yield* this.#merger.merge(state, 'unasked', reason, { source: stream.ip })
     this.#report(merged)
     if (merged.newcomer >= 0) this.#membership.confirmJoin(merged.newcomer)
     done(merged, reason)
     this.#served -= 1
   }
 
-  *#mergeAnswer(state: RemoteState, exchange: Exchange, done: Exchange['done']): Generator<void, void> {
-    const merged = yield* this.#merger.merge(state, exchange.oldEvents, exchange.reason)
+  *#mergeAnswer(
+    state: RemoteState,
+    exchange: Exchange,
+    waitedMs: number,
+    done: Exchange['done'],
+  ): Generator<void, void> {
+    const merged = yield* this.#merger.merge(state, exchange.oldEvents, exchange.reason, { waitedMs })
     this.#report(merged)
     if (merged.error === '') exchange.onMerged?.(state)
     done(merged.error, merged)

@@ -5,13 +5,11 @@ import { CountedCluster } from '../../support/simulated/counted-cluster.ts'
 
 test('does not gossip the member list back to the cluster after a join', () => {
   const cluster = new CountedCluster(70)
-  const old = cluster.nodes.slice(-1)
-  const before = cluster.total('memberlist.udp.sent', old)
   const newcomer = cluster.join(1)
   cluster.world.run(5_000)
-  const others = cluster.total('memberlist.udp.sent', old) - before
-  const own = cluster.total('memberlist.udp.sent', newcomer)
-  assert.ok(own <= 3 * others, `the newcomer has sent ${own} bytes, and another member ${others}`)
+  // Its own join takes one short packet for each member. The list would add 12 copies of each entry.
+  const bytes = cluster.total('memberlist.udp.sent', newcomer)
+  assert.ok(bytes <= 70 * 260, `the newcomer has sent ${bytes} bytes`)
 })
 
 test('lists a lone newcomer everywhere without waiting for a tick', () => {

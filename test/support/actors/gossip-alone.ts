@@ -250,7 +250,8 @@ export class LoneGossip {
   #receivePacket(ip: string, messages: Uint8Array[], cameByFanOut: boolean): void {
     const pack = new ByteBuffer()
     if (ip !== '') addSource(pack, ip)
-    for (const message of messages) addMessage(pack, message, 0, message.length, cameByFanOut)
+    for (const message of messages)
+      addMessage(pack, message, 0, message.length, cameByFanOut ? 'fan-out' : 'gossip')
     const before = this.toDetector.length
     this.gossip.receive(
       { type: 'messages', lane: 'others', weight: messages.length, bytes: pack.take() },

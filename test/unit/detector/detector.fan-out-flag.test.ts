@@ -1,7 +1,7 @@
 /** A flagged packet went to all members, unless the network loses datagrams. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { eachMessage, isFannedOut } from '../../../src/mail/message-batches.ts'
+import { deliveryOf, eachMessage } from '../../../src/mail/message-batches.ts'
 import { makeCompound } from '../../../src/wire/framing/packet.ts'
 import { FAN_OUT_FLAG } from '../../../src/wire/messages/fan-out-flag.ts'
 import { writeAck } from '../../../src/wire/messages/pings.ts'
@@ -20,6 +20,6 @@ test('ignores the fan-out flag after a probe was acknowledged only over TCP', ()
   const flags: boolean[] = []
   for (const mail of lone.toGossip)
     if (mail.type === 'messages')
-      eachMessage(mail.bytes, (bytes, start) => flags.push(isFannedOut(bytes, start)))
+      eachMessage(mail.bytes, (bytes, start) => flags.push(deliveryOf(bytes, start) === 'fan-out'))
   assert.deepEqual(flags, [false])
 })

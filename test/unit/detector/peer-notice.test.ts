@@ -8,7 +8,7 @@ test('forgets the pings of a notice when the next one begins', () => {
   const lone = new LoneDetector()
   lone.peers(1)
   const notify = () => {
-    lone.mail({ type: 'tags-changed', bytes: Uint8Array.of(8, 0), incarnation: 1 })
+    lone.mail({ type: 'tags-changed', messages: [Uint8Array.of(8, 0)], isNews: false, incarnation: 1 })
     return lone.sent().findLast(({ ping }) => ping !== undefined)?.seqNo ?? 0
   }
   const [first, second] = [notify(), notify()]

@@ -38,7 +38,7 @@ test('accepts links only from members that admit has let in, and waits for one t
   for (const name of names) {
     const message = alive({ name, incarnation: 1 })
     const batch = new ByteBuffer()
-    addMessage(batch, message, 0, message.length, false)
+    addMessage(batch, message, 0, message.length)
     b.host.tell({ type: 'messages', lane: 'others', weight: 1, bytes: batch.take() })
   }
   await world.run(10_000)

@@ -1,7 +1,7 @@
 /** Fan-outs: which news goes to every member at once, and how its receivers pass it on. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { eachMessage, eachOutgoing, isFannedOut } from '../../../../src/mail/message-batches.ts'
+import { deliveryOf, eachMessage, eachOutgoing } from '../../../../src/mail/message-batches.ts'
 import { makeCompound } from '../../../../src/wire/framing/packet.ts'
 import { FAN_OUT_FLAG } from '../../../../src/wire/messages/fan-out-flag.ts'
 import { writeNack } from '../../../../src/wire/messages/pings.ts'
@@ -138,7 +138,7 @@ test('reports to gossip which messages came after the flag of their packet', () 
   const flags: boolean[] = []
   for (const mail of lone.toGossip)
     if (mail.type === 'messages')
-      eachMessage(mail.bytes, (bytes, start) => flags.push(isFannedOut(bytes, start)))
+      eachMessage(mail.bytes, (bytes, start) => flags.push(deliveryOf(bytes, start) === 'fan-out'))
   assert.deepEqual(flags, [true, true, false])
   assert.equal(lone.stats()['nack.stray'], 1)
 })

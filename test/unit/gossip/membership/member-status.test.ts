@@ -195,7 +195,7 @@ test('declares itself dead after the leave intent was sent', () => {
   assert.equal(lone.replies.has(leave), false)
   // The detector sends the intent to the peers itself, and reports which of them acknowledged it.
   const leaving = lone.toDetector.find((mail) => mail.type === 'leaving')
-  assert.deepEqual(leaving, { type: 'leaving', bytes: leaveIntent('self', 1) })
+  assert.deepEqual(leaving, { type: 'leaving', messages: [leaveIntent('self', 1)], isNews: false })
   lone.gossip.receive({ type: 'leave-acked', count: 1, awaited: 0 }, lone.now)
   lone.advance(5_000)
   const outcome = lone.replies.get(leave)

@@ -79,17 +79,6 @@ for (const [answer, difference, waitMs, pushPulls] of [
     assert.equal(lone.dialled.length, pushPulls)
   })
 
-for (const [state, differences, incarnation] of [
-  ['agree', [0, 0, 0, 0, 0, 0, 0], 2],
-  ['keep changing', [7, 0, 8, 0, 9, 0, 10], 3],
-] as const)
-  test(`gossips new tags ${incarnation - 1} times in a large cluster whose lists ${state}`, () => {
-    const lone = atRest(40)
-    lone.command({ type: 'set-tags', tags: { role: 'web' } })
-    dialledAfter(lone, differences)
-    assert.equal(lone.gossip.context.members.incarnation.get(0), incarnation)
-  })
-
 for (const [state, delayMs, repairs] of [
   ['punctual', 0, 1],
   ['late', 300, 0],
