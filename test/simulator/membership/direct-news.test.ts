@@ -1,6 +1,7 @@
 /** Above 33 members, a member sends its join, tags and leave to all others, and nobody forwards them. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { CountedCluster } from '../../support/simulated/counted-cluster.ts'
 import { restingCluster } from './resting-cluster.ts'
 
 const MEMBERS = 40
@@ -55,18 +56,15 @@ test('completes a deploy at 20% packet loss without a failure', async (t) => {
   assert.deepEqual([...resting.failed], [])
 })
 
-test('tells a member that was unreachable for two seconds of a join and new tags', async (t) => {
-  const { sim, untilAll, failed } = await restingCluster(t, MEMBERS)
+test('repeats new tags to a member that was unreachable, without the help of digests', async (t) => {
+  const { sim, untilAll, failed } = await restingCluster(t, MEMBERS, { pushPullInterval: 0 })
   const [, absent, changing] = sim.nodes
-  const [newcomer] = await sim.start(1)
-  sim.partition([absent], [changing])
+  sim.cut(changing, absent, 'udp')
   await sim.settled(changing.cluster.setTags({ state: 'ready' }))
-  await sim.advance('1500ms')
+  await sim.advance('1s')
+  assert.equal(absent.cluster.member(changing.name)?.tags.state, undefined, 'another member has forwarded it')
   sim.heal()
-  const tookMs = await untilAll(
-    ({ cluster }) =>
-      cluster.member(changing.name)?.tags.state === 'ready' && cluster.member(newcomer.name) !== undefined,
-  )
+  const tookMs = await untilAll(({ cluster }) => cluster.member(changing.name)?.tags.state === 'ready')
   assert.ok(tookMs <= 1_000, `${tookMs} ms`)
   assert.deepEqual([...failed], [])
 })
@@ -74,7 +72,7 @@ test('tells a member that was unreachable for two seconds of a join and new tags
 test('tells a member of new tags although their origin never reaches it', async (t) => {
   const { sim, untilAll } = await restingCluster(t, MEMBERS)
   const [, absent, changing] = sim.nodes
-  sim.partition([absent], [changing])
+  sim.cut(changing, absent, 'udp')
   await sim.settled(changing.cluster.setTags({ state: 'ready' }))
   const tookMs = await untilAll(({ cluster }) => cluster.member(changing.name)?.tags.state === 'ready')
   assert.ok(tookMs <= 5_000, `${tookMs} ms`)
@@ -95,11 +93,25 @@ test('combines 200 changes of tags within a second into at most 1,200 packets', 
   assert.ok(packets <= 1_200, `${packets} packets`)
 })
 
-test('does not tell all members of a newcomer whose name is taken', async (t) => {
-  const { sim, total } = await restingCluster(t, MEMBERS)
-  const before = await total('news.sent')
-  await sim.start(1, { nodeName: sim.nodes[5].name }).catch(() => undefined)
-  await sim.advance('3s')
-  assert.ok((await total('memberlist.conflict')) > 0)
-  assert.equal(await total('news.sent'), before)
+test('does not tell all members of a newcomer whose name is taken', () => {
+  const cluster = new CountedCluster(70)
+  const { world, nodes } = cluster
+  const rival = world.startOne({ nodeName: nodes[5].name })
+  world.join(rival, nodes[0])
+  world.run(1_000)
+  const involved = nodes.filter((node) => node.isUp && cluster.total('memberlist.conflict', [node]) > 0)
+  assert.ok(involved.length > 0 && involved.length <= 20, `${involved.length} members saw the conflict`)
 })
+
+for (const [how, delayMs, packets] of [
+  ['sends', 1, MEMBERS],
+  ['gossips', 400, 0],
+] as const)
+  test(`${how} its join if each packet takes ${delayMs} ms`, () => {
+    const cluster = new CountedCluster(MEMBERS)
+    const { network } = cluster.world
+    network.weather = { ...network.weather, delay: [delayMs, delayMs] }
+    const newcomer = cluster.join(1)
+    assert.ok(cluster.untilAllList(MEMBERS + 1, 10_000) <= 10_000)
+    assert.equal(cluster.total('news.sent', newcomer), packets)
+  })

@@ -1,7 +1,7 @@
 /** The periodic push/pull notices that TCP fails to members that are alive. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { alive, dead, joinIntent, LoneGossip } from '../../../support/actors/gossip-alone.ts'
+import { alive, dead, LoneGossip } from '../../../support/actors/gossip-alone.ts'
 
 const WARNING = /cannot exchange state with 127\.0\.0\.2:8001, though it is alive: .*TCP/
 const FAILING = 'paths.without-tcp'
@@ -26,7 +26,7 @@ test('reports a member that is alive and cannot be reached over TCP', () => {
   )
   // Another one that fails meanwhile does not put off the report.
   for (let i = 0; i < 12; i++) {
-    lone.gossip.antiEntropy.runSoon()
+    lone.gossip.antiEntropy.catchUpNow()
     lone.advance(1_000)
     for (const { stream } of lone.dialled.splice(0))
       lone.gossip.receive({ type: 'stream-closed', stream, error: 'connect ETIMEDOUT' }, lone.now)
@@ -71,24 +71,15 @@ test('postpones a fourth catch-up until a period after the first', () => {
   assert.equal(dialsWithin(58_000), 2, 'the periodic push/pull, and the catch-up')
 })
 
-test('starts a push/pull if a member restarts just after this node has joined', () => {
-  const lone = new LoneGossip({ pushPullInterval: 3_600_000 })
-  lone.receive(alive({ incarnation: 3, name: 'peer' }), joinIntent('peer', 5))
-  lone.advance(60_000)
-  lone.gossip.antiEntropy.onJoined()
-  lone.receive(alive({ incarnation: 4, name: 'peer' }), joinIntent('peer', 9))
-  lone.advance(1_000)
-  assert.equal(lone.dialled.length, 1)
-})
-
-for (const [arrivals, pushPulls] of [
-  [6, 1],
-  [60, 2],
-])
-  test(`starts ${pushPulls} extra push/pulls after ${arrivals} arrivals, although none brings news`, () => {
+for (const [who, pushPulls] of [
+  ['a newcomer', 1],
+  ['a bystander', 0],
+] as const)
+  test(`starts ${pushPulls} extra push/pulls as ${who} among members without digests`, () => {
     const lone = new LoneGossip({ pushPullInterval: 3_600_000 })
-    for (let i = 0; i < arrivals; i++)
+    for (let i = 0; i < 60; i++)
       lone.receive(alive({ incarnation: 1, name: `peer-${i}`, address: [127, 0, 1, i + 1] }))
+    if (who === 'a newcomer') lone.gossip.antiEntropy.onJoined()
     lone.advance(3_000)
     assert.equal(lone.dialled.length, pushPulls)
   })

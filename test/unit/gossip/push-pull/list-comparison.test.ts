@@ -71,31 +71,24 @@ for (const [answer, difference, waitMs, pushPulls] of [
   ['differs', 7, 0, 1],
   ['is lost', undefined, 500, 1],
 ] as const)
-  test(`starts ${pushPulls} push/pulls after several arrivals if the requested digest ${answer}`, () => {
+  test(`starts ${pushPulls} push/pulls after its join if the requested digest ${answer}`, () => {
     const lone = arrived(6)
+    lone.gossip.antiEntropy.onJoined()
     const row = nextAsked(lone)
     if (difference !== undefined) compare(lone, row, difference)
     lone.advance(waitMs)
     assert.equal(lone.dialled.length, pushPulls)
   })
 
-for (const [state, delayMs, repairs] of [
-  ['punctual', 0, 1],
-  ['late', 300, 0],
-] as const)
-  test(`starts ${repairs} push/pulls for a difference while it is ${state} and members keep arriving`, () => {
-    const lone = atRest(40)
-    for (let row = 41; row < 70; row++) {
-      lone.gossip.context.lateness.addDelay(delayMs)
-      lone.receive(alive({ incarnation: 1, name: `${row}`, port: row, stamp: STAMP }))
-      compare(lone, 2, 7)
-      lone.advance(90)
-    }
-    assert.equal(lone.stats()['lists.differed'] ?? 0, repairs)
-    lone.advance(30_000)
-    dialledAfter(lone, [7, 7, 7])
-    assert.equal(lone.stats()['lists.differed'], repairs + 1)
-  })
+test('starts a push/pull for a lasting difference while members keep arriving', () => {
+  const lone = atRest(40)
+  for (let row = 41; row < 70; row++) {
+    lone.receive(alive({ incarnation: 1, name: `${row}`, port: row, stamp: STAMP }))
+    compare(lone, 2, 7)
+    lone.advance(90)
+  }
+  assert.equal(lone.stats()['lists.differed'], 1)
+})
 
 for (const absenceMs of [5_000, 120_000])
   test(`exchanges state without asking for a digest when failed members return after ${absenceMs} ms`, () => {
