@@ -93,6 +93,22 @@ test('combines 200 changes of tags within a second into at most 1,200 packets', 
   assert.ok(packets <= 1_200, `${packets} packets`)
 })
 
+for (const ending of ['a crash', 'a leave'])
+  test(`confirms the join of a member that restarts after ${ending} within 100 ms`, () => {
+    const { world, nodes } = new CountedCluster(MEMBERS)
+    const [seed, restarting] = nodes
+    if (ending === 'a leave') {
+      const left = restarting.command({ type: 'leave' })
+      world.runUntil(() => left.outcome !== undefined, 10_000)
+    }
+    restarting.kill()
+    world.run(200)
+    world.boot(restarting)
+    const joined = world.join(restarting, seed)
+    world.run(100)
+    assert.equal(joined.outcome?.ok, true)
+  })
+
 test('does not tell all members of a newcomer whose name is taken', () => {
   const cluster = new CountedCluster(70)
   const { world, nodes } = cluster
