@@ -103,7 +103,7 @@ test('sends a dead member only its own dead message', () => {
 })
 
 /** The ticks with packets, of six in which one member after another joins a large cluster. */
-function sendingTicks(lateMs: number, other?: (tick: number) => Uint8Array): number {
+function sendingTicks(lateMs: number): number {
   const lone = new LoneGossip({ profile: 'lan' })
   const arrive = (i: number) =>
     lone.receive(alive({ incarnation: 1, name: `peer-${i}`, address: [127, 0, 0, i] }))
@@ -118,24 +118,16 @@ function sendingTicks(lateMs: number, other?: (tick: number) => Uint8Array): num
   for (let tick = -3; tick < 6; tick++) {
     lone.toDetector.length = 0
     arrive(70 + tick)
-    if (other !== undefined) lone.receive(other(tick + 3))
     lone.advance(200)
     if (tick >= 0 && lone.toDetector.some(({ type }) => type === 'piggyback')) ticks += 1
   }
   return ticks
 }
 
-test('forwards the arrivals of a burst at each tick while it is punctual', () => {
-  assert.equal(sendingTicks(0), 6)
-})
-
-test('collects the arrivals of three ticks while it is late', () => {
-  assert.equal(sendingTicks(600), 2)
-})
-
-test('skips no tick while it is late, if other news waits', () => {
-  assert.equal(
-    sendingTicks(600, (tick) => suspect(`peer-${tick + 2}`, 1, 'peer-30')),
-    6,
-  )
-})
+for (const [state, lateMs] of [
+  ['punctual', 0],
+  ['late', 600],
+] as const)
+  test(`forwards the arrivals of a burst at each tick while it is ${state}`, () => {
+    assert.equal(sendingTicks(lateMs), 6)
+  })

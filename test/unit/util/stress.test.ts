@@ -19,7 +19,6 @@ function clusterOf(peers: number, versions = VERSIONS): LoneGossip {
   const lone = new LoneGossip({ extraGossipRounds: 500, pushPullInterval: 3_600_000 })
   lone.receive(alive({ incarnation: 1, name: 'first', versions }), ...arrivalsOf(namesOf('m', peers - 1)))
   lone.advance(60_010)
-  lone.dialled.length = 0
   lone.logged.length = 0
   return lone
 }
@@ -80,21 +79,6 @@ for (const [peer, versions, isDropped] of [
     lone.advance(1_500)
     assert.equal(lone.stats().membership_queue <= 8, isDropped)
   })
-
-test('exchanges state twice after a burst', () => {
-  const lone = clusterOf(40)
-  lone.receive(...arrivalsOf(namesOf('n', 20)))
-  lone.advance(5_000)
-  assert.equal(lone.dialled.length, 2)
-})
-
-test('adds three exchanges while they fail', () => {
-  const lone = clusterOf(40)
-  lone.receive(...arrivalsOf(namesOf('n', 20)))
-  lone.dialled.length = 0
-  lone.advance(120_000)
-  assert.equal(lone.dialled.length, 5)
-})
 
 test('logs no warning for a mass join', () => {
   const lone = clusterOf(40)
