@@ -45,6 +45,7 @@ export const OUTDATED_TESTS = new Map<string, string>([
   ['the table has every method, property and event of Cluster', 'It lacks requestOwner() and warmUp()'],
   ['candidates beyond the first four query the prefix that these share', 'They poll their keys instead'],
   ['keeps an iterator through a drain, and ends it at the shutdown', 'Unread messages make it undelivered'],
+  ['does not gossip the member list back to the cluster after a join', 'A newcomer sends its join to all'],
   ...outdated('A cycle stands still for 4 s before its limit doubles', [
     'finishes a cycle that leads through a request, before that times out',
     'finishes 4 jobs of 40 parts whose cycle leads through a lock',
