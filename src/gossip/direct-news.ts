@@ -21,6 +21,8 @@ import type { MemberTable } from './table/member-table.ts'
 const RESERVED_BYTES = 512
 /** Frequent changes are combined, so that they take at most 1,000 packets a second. */
 const PAUSE_MS_PER_MEMBER = 1
+/** A direct join adds more load to a larger cluster. Above this size, a newcomer counts as late sooner. */
+const FULL_LIMIT_MEMBERS = 100
 /** In gossip intervals: the time for a second attempt, after which the news counts as sent. */
 const FINISH_INTERVALS = 2
 /** In gossip intervals: for how long a newcomer may have got a state without the news. */
@@ -74,8 +76,9 @@ export class DirectNews implements TimedPart {
    * into one packet.
    */
   addJoin(alive: Uint8Array, waitedMs: number): boolean {
-    const { lateness, settings } = this.#services
-    const isLate = Math.max(lateness.slackMs, waitedMs) > settings.probeInterval
+    const { lateness, settings, members } = this.#services
+    const limitMs = settings.probeInterval * Math.min(1, FULL_LIMIT_MEMBERS / members.aliveCount)
+    const isLate = Math.max(lateness.slackMs, waitedMs) > limitMs
     this.#isJoin = !isLate && this.add('membership', alive)
     return this.#isJoin
   }

@@ -119,15 +119,17 @@ test('does not tell all members of a newcomer whose name is taken', () => {
   assert.ok(involved.length > 0 && involved.length <= 20, `${involved.length} members saw the conflict`)
 })
 
-for (const [how, delayMs, packets] of [
-  ['sends', 1, MEMBERS],
-  ['gossips', 400, 0],
+for (const [how, members, delayMs] of [
+  ['sends', MEMBERS, 150],
+  ['gossips', MEMBERS, 400],
+  ['gossips', 200, 150],
 ] as const)
-  test(`${how} its join if each packet takes ${delayMs} ms`, () => {
-    const cluster = new CountedCluster(MEMBERS)
+  test(`${how} its join among ${members} members if each packet takes ${delayMs} ms`, () => {
+    const cluster = new CountedCluster(members)
     const { network } = cluster.world
     network.weather = { ...network.weather, delay: [delayMs, delayMs] }
     const newcomer = cluster.join(1)
-    assert.ok(cluster.untilAllList(MEMBERS + 1, 10_000) <= 10_000)
-    assert.equal(cluster.total('news.sent', newcomer), packets)
+    assert.ok(cluster.untilAllList(members + 1, 10_000) <= 10_000)
+    const packets = cluster.total('news.sent', newcomer)
+    assert.ok(how === 'sends' ? packets >= members : packets === 0, `${packets} packets`)
   })
