@@ -12,8 +12,8 @@ test('repeats the tags and the leave of a member whose packets cannot be sent at
   const start = (ip: string, transport: Transport = network.transport(ip)) =>
     tolerantMember(t, { nodeName: ip, bind: `${ip}:7946`, threads: 'none', transport })
   const ips = Array.from({ length: OTHERS }, (_, index) => `127.0.1.${index + 1}`)
-  /** The next packet to each of these addresses fails. */
-  let failing = new Set<string>()
+  /** To each of these addresses, the next packet with this text fails. Other pings can come first. */
+  let failing = { ips: new Set<string>(), text: '' }
   const inner = network.transport('127.0.2.1')
   const subject = await start('127.0.2.1', {
     ...inner,
@@ -23,7 +23,8 @@ test('repeats the tags and the leave of a member whose packets cannot be sent at
         bind: (ip, port) => packets.bind(ip, port),
         close: () => packets.close(),
         send(packet, ip, port, seqNo) {
-          if (!failing.delete(ip)) return packets.send(packet, ip, port, seqNo)
+          const fails = Buffer.from(packet).includes(failing.text) && failing.ips.delete(ip)
+          if (!fails) return packets.send(packet, ip, port, seqNo)
           setImmediate(() => events.unsent(seqNo, Object.assign(new Error('send'), { code: 'ENOBUFS' })))
         },
       }
@@ -41,13 +42,16 @@ test('repeats the tags and the leave of a member whose packets cannot be sent at
     member.on('member-failed', ({ members }) => void failed.push(...members.map(({ name }) => name)))
   const seen = () => others.map((member) => member.member('127.0.2.1'))
 
-  failing = new Set(ips)
+  failing = { ips: new Set(ips), text: 'ready' }
   await subject.setTags({ state: 'ready' })
   await eventually('the tags', () => seen().every((member) => member?.tags.state === 'ready'))
-  await eventually('a second attempt', async () => (await subject.stats()).detector['news.sent'] > OTHERS)
+  await eventually('all acks', async () => (await subject.stats()).detector['news.acked'] >= OTHERS)
+  assert.deepEqual([...failing.ips], [])
 
-  failing = new Set(ips)
+  // Only a leave intent has this field.
+  failing = { ips: new Set(ips), text: 'Prune' }
   await subject.leave()
   await eventually('the leave', () => seen().every((member) => member?.status === 'left'))
+  assert.deepEqual([...failing.ips], [])
   assert.deepEqual(failed, [])
 })
