@@ -15,8 +15,9 @@ export interface Stage {
 /** The longest freeze exceeds the suspicion timeout, so that some end in a failure. */
 const MAX_FREEZE_MS = 7_000
 const MAX_BLOCK_MS = 3_000
-/** It outlasts a leave and the short waits after it, but not the deadline of a drain. */
-const PAUSE_DURING_DRAIN_MS = 6_000
+const MAX_FREEZE_DURING_DRAIN_MS = 6_000
+/** It outlasts the 5 s that a drain waits for its tag to be seen, the leave and the short waits, but not the deadline. */
+const BLOCK_DURING_DRAIN_MS = 11_000
 
 function replace({ deployment, victim, random }: Stage, hasNewPort = random.below(2) === 0): Promise<void> {
   return deployment.replace(victim, { isBusy: random.below(3) > 0, hasNewPort })
@@ -76,7 +77,7 @@ export const STEPS = {
     await deployment.blocked(other, async () => {
       await deployment.replace(victim, {})
       drained = deployment.stop(victim, 'drain')
-      await Promise.race([drained, sleep(PAUSE_DURING_DRAIN_MS)])
+      await Promise.race([drained, sleep(BLOCK_DURING_DRAIN_MS)])
     })
     await drained
     await replace(stage)
@@ -84,7 +85,7 @@ export const STEPS = {
 
   async 'drain beside a frozen subscriber'(stage) {
     const { deployment, victim, other, random } = stage
-    const frozen = deployment.freeze(other, random.next() * PAUSE_DURING_DRAIN_MS)
+    const frozen = deployment.freeze(other, random.next() * MAX_FREEZE_DURING_DRAIN_MS)
     await Promise.all([frozen, deployment.stop(victim, 'drain')])
     await replace(stage)
   },
