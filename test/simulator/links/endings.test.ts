@@ -420,3 +420,53 @@ describe('the warnings of a publisher', () => {
     assert.deepEqual(warnings, [])
   })
 })
+
+describe('a message for a subscription of a member that has begun to leave', () => {
+  async function leaving(t: TestContext) {
+    const all = await scene(t)
+    const [cluster] = all.clusters
+    const handled: string[] = []
+    cluster.subscribe('rows', (message) => void handled.push(message.text()))
+    void cluster.drain()
+    await all.sim.until(() => cluster.member('n1')?.status !== 'alive')
+    return { ...all, cluster, handled }
+  }
+
+  test('arrives if that member sends it to its own name', async (t) => {
+    const { sim, warnings, end, cluster, handled } = await leaving(t)
+    await sim.settled(cluster.publish('rows', 'first', { name: 'n1' }))
+    assert.equal(await end(cluster, 'drain'), 'done')
+    assert.deepEqual(handled, ['first'])
+    assert.deepEqual(warnings, [])
+  })
+
+  test('is reported if a shutdown follows at once', async (t) => {
+    const { sim, warnings, end, clusters } = await scene(t)
+    const [cluster] = clusters
+    cluster.subscribe('rows', () => undefined)
+    await sim.settled(cluster.leave())
+    void cluster.publish('rows', 'last', { name: 'n1' })
+    await end(cluster, 'shutdown')
+    assert.deepEqual(warnings, [
+      'shutdown: discarded messages that were queued for "n1". Call drain() first to finish this work',
+    ])
+  })
+
+  test('causes one warning if that member broadcasts it', async (t) => {
+    const { sim, warnings, end, cluster, handled } = await leaving(t)
+    await sim.settled(publishAll(cluster, 'rows', 3))
+    await end(cluster, 'drain')
+    assert.deepEqual(handled, [])
+    assert.equal(warnings.length, 1)
+    assert.match(warnings[0], /^a broadcast on topic "rows" has not reached the subscription of this process/)
+  })
+
+  test('causes no warning if the broadcast was not meant for that member', async (t) => {
+    const { warnings, end, cluster } = await leaving(t)
+    void cluster.publish('other topic')
+    void cluster.publish('rows', '', { ready: true })
+    void cluster.publish('rows', '', { tags: { role: 'store' } })
+    await end(cluster, 'drain')
+    assert.deepEqual(warnings, [])
+  })
+})
