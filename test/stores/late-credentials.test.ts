@@ -134,6 +134,26 @@ describe('a secret that arrives late', { concurrency: 3 }, () => {
     await assertTermsLast([term], hasPassed(TTL_MS))
   })
 
+  test('passes the lock of etcd on if the leader cannot write', { skip: withoutStore('etcd') }, async (t) => {
+    const { url, rotate } = await startGuarded(t, 'etcd')
+    const { logger } = keptLog()
+    const user = { name: 'guarded', password: OLD_SECRET }
+    const leaders = [
+      startJobs(t, etcd({ url, user, logger }), ['plain']),
+      startJobs(t, etcd({ url, user: () => user, logger }), ['function']),
+    ]
+    const terms = () => leaders.flatMap(({ active }) => active())
+    await eventually('both terms', () => terms().length === 2)
+    await rotate()
+    // The program of the guide catches the errors of its writes.
+    const writes = terms().map(({ write }) => write({ written: 'no' }).catch(() => undefined))
+    const updated = etcd({ url, user: { ...user, password: NEW_SECRET }, logger })
+    const standby = startJobs(t, updated, ['plain', 'function'])
+    await eventually('the standby has both names', () => standby.active().length === 2, { within: 60_000 })
+    assert.deepEqual(terms(), [])
+    await Promise.all([...writes, standby.resign()])
+  })
+
   test("delays Consul's registration", { skip: withoutStore('consul') }, async (t) => {
     const { url, rotate } = await startGuarded(t, 'consul')
     const { lines, logger } = keptLog()

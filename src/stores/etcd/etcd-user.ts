@@ -25,7 +25,8 @@ export class EtcdCredentials implements Credentials {
   #accepted: EtcdUser | undefined
   /**
    * A token that etcd has refused stays until a login succeeds. Before 3.5.28, etcd still renews
-   * leases with it, so a refused read neither delays a renewal nor ends a term.
+   * leases with it, so a refused read neither delays a renewal nor ends a term. A refused write
+   * drops it, because a leader that cannot write must not keep its lock.
    */
   #token: Authorization | undefined
   #login: Promise<Authorization> | undefined
@@ -41,7 +42,8 @@ export class EtcdCredentials implements Credentials {
     return this.#token ?? this.#replaceToken()
   }
 
-  renew(refused: Authorization): Promise<Authorization> {
+  renew(refused: Authorization, dropsToken = false): Promise<Authorization> {
+    if (dropsToken && this.#token === refused) this.#token = undefined
     // Another request may have renewed it already.
     return this.#token === refused ? this.#replaceToken() : this.obtain()
   }

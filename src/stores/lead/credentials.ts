@@ -10,7 +10,7 @@ import type { Rotation } from './rotation.ts'
 export interface Credentials {
   obtain(): Promise<Authorization>
   /** Replacements for credentials that were rejected. Undefined if there are none. */
-  renew(refused: Authorization): Promise<Authorization | undefined>
+  renew(refused: Authorization, dropsToken?: boolean): Promise<Authorization | undefined>
 }
 
 export const NO_CREDENTIALS: Credentials = {
@@ -37,7 +37,7 @@ export function withCredentials(
       return await askWith(request, authorization)
     } catch (error) {
       if (!(error instanceof Unauthenticated)) throw error
-      const renewed = await credentials.renew(authorization)
+      const renewed = await credentials.renew(authorization, request.dropsRefusedToken)
       if (renewed === undefined) throw rotation?.onRefused(error.refusal) ?? error.refusal
       return askWith(request, renewed).catch((second: unknown) => {
         if (!(second instanceof Unauthenticated)) throw second
