@@ -15,9 +15,10 @@ export interface Stage {
 /** The longest freeze exceeds the suspicion timeout, so that some end in a failure. */
 const MAX_FREEZE_MS = 7_000
 const MAX_BLOCK_MS = 3_000
-const MAX_FREEZE_DURING_DRAIN_MS = 6_000
+/** It outlasts the timeout of a request, and ends while a drain that has waited for its tag is leaving. */
+const PAUSE_DURING_DRAIN_MS = 6_000
 /** It outlasts the 5 s that a drain waits for its tag to be seen, the leave and the short waits, but not the deadline. */
-const BLOCK_DURING_DRAIN_MS = 11_000
+const LONG_BLOCK_MS = 11_000
 
 function replace({ deployment, victim, random }: Stage, hasNewPort = random.below(2) === 0): Promise<void> {
   return deployment.replace(victim, { isBusy: random.below(3) > 0, hasNewPort })
@@ -25,6 +26,20 @@ function replace({ deployment, victim, random }: Stage, hasNewPort = random.belo
 
 async function drain(stage: Stage): Promise<void> {
   await stage.deployment.stop(stage.victim, 'drain')
+  await replace(stage)
+}
+
+/** A new process drains at once, so its link to the blocked subscriber has not opened yet. */
+async function shortLife(stage: Stage, blockMs: number): Promise<void> {
+  const { deployment, victim, other } = stage
+  await deployment.stop(victim, 'drain')
+  let drained: Promise<void> | undefined
+  await deployment.blocked(other, async () => {
+    await deployment.replace(victim, {})
+    drained = deployment.stop(victim, 'drain')
+    await Promise.race([drained, sleep(blockMs)])
+  })
+  await drained
   await replace(stage)
 }
 
@@ -69,23 +84,13 @@ export const STEPS = {
     await drain(stage)
   },
 
-  /** A new process drains at once, so its link to the blocked subscriber has not opened yet. */
-  async 'short life beside a blocked subscriber'(stage) {
-    const { deployment, victim, other } = stage
-    await deployment.stop(victim, 'drain')
-    let drained: Promise<void> | undefined
-    await deployment.blocked(other, async () => {
-      await deployment.replace(victim, {})
-      drained = deployment.stop(victim, 'drain')
-      await Promise.race([drained, sleep(BLOCK_DURING_DRAIN_MS)])
-    })
-    await drained
-    await replace(stage)
-  },
+  'short life beside a blocked subscriber': (stage) => shortLife(stage, PAUSE_DURING_DRAIN_MS),
+
+  'short life beside a long block': (stage) => shortLife(stage, LONG_BLOCK_MS),
 
   async 'drain beside a frozen subscriber'(stage) {
     const { deployment, victim, other, random } = stage
-    const frozen = deployment.freeze(other, random.next() * MAX_FREEZE_DURING_DRAIN_MS)
+    const frozen = deployment.freeze(other, random.next() * PAUSE_DURING_DRAIN_MS)
     await Promise.all([frozen, deployment.stop(victim, 'drain')])
     await replace(stage)
   },

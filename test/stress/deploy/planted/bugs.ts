@@ -86,7 +86,7 @@ export const PLANTED_BUGS: Record<Rule, PlantedBug> = {
     source: DRAIN,
     changes: [NO_WAIT_FOR_SENDING, NO_WAIT_AT_SHUTDOWN, NEVER_UNDELIVERED],
     // The first step takes the subscriber past its own start, which excuses a loss.
-    steps: ['drain', 'short life beside a blocked subscriber'],
+    steps: ['drain', 'short life beside a long block'],
   },
   'a drain handles earlier messages': {
     what: 'drain() does not wait for a backlog',
