@@ -67,7 +67,8 @@ export const PLANTED_BUGS: Record<Rule, PlantedBug> = {
     changes: [
       ['this.#reject(reason, this.carrier !== undefined, detail)', 'this.#reject(reason, false, detail)'],
     ],
-    steps: ['short life beside a blocked subscriber'],
+    // Whether a request runs after its timeout depends on timing, and one step can miss that.
+    steps: Array.from({ length: 3 }, () => 'short life beside a blocked subscriber'),
   },
   'no false departure': {
     what: 'drain() does not leave, so the member fails',
