@@ -66,7 +66,8 @@ export async function run(file: string, args: string[], options: ExecFileOptions
     encoding: 'utf8',
   } as const
   const { stdout, stderr } = await execute(file, args, settings).catch((error) => {
-    throw new Error(`${file} ${args.join(' ')}\n${error.stdout}\n${error.stderr}\n${error.message}`)
+    const cause = error.killed ? ` was stopped after ${settings.timeout} ms` : ''
+    throw new Error(`${file} ${args.join(' ')}${cause}\n${error.stdout}\n${error.stderr}\n${error.message}`)
   })
   return `${stdout}${stderr}`
 }
