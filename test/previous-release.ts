@@ -24,6 +24,7 @@ const CURRENT_FIXTURES = [
   'support/actors',
   'support/faults',
   'support/link-world.js',
+  'support/simulated/convergence.js',
   'simulator/leaders/run.js',
 ]
 
