@@ -6,15 +6,19 @@ const UNDRAINED_CYCLES = /^messages\/cycle\/(calm|pause|restart)$/
 const DRAINED_CYCLES = /^messages\/cycle\/.*drain$/
 /** The programs in which a handler waits in `publish()`. */
 const STAGES = /^messages\/(pipeline|long-jobs|streamed-response|slow-beside-fast|cycle)\//
+const DRAINED_STAGES = /^messages\/(pipeline|long-jobs|streamed-response|slow-beside-fast)\/.*drain$/
+const DRAINED_CONSUMERS =
+  /^messages\/(pipeline|long-jobs|streamed-response|slow-beside-fast)\/.*consumer-drain$/
 
 /** The limit of a queue doubles up to 24 MiB. */
 const MAX_QUEUE_MIB = { factor: 1, margin: 24 }
-/** The five doublings of that limit take 4 s each. */
-const ALL_DOUBLINGS = { factor: 1.25, margin: 20 }
+/** The five doublings of that limit take 4 s each. A larger cycle then waits until its handlers count as stuck. */
+const LONGEST_STANDSTILL = { factor: 1.25, margin: 40 }
 /** A cycle that is cut off also loses the parts that it has yet to publish. */
 const CUT_OFF = { factor: 1.25, margin: 650, keepsZero: false }
 
 const ONE_RULE = 'One rule for a queue that stands still serves all programs, and no process detects cycles.'
+const LONGER_QUEUE = `A subscriber that has taken nothing for over 4 s has a longer queue to drain. ${ONE_RULE}`
 const SLOWER_CYCLE = `A cycle stands still for 4 s before each doubling. ${ONE_RULE}`
 const OVERSIZED_CYCLE = `A queue grows to 24 MiB instead of 48. Both ends report what a larger cycle drops. ${ONE_RULE}`
 const CUT_OFF_CYCLE = `A drain can reach its deadline before a slower cycle has finished, and then says so. ${ONE_RULE}`
@@ -28,11 +32,18 @@ export const ACCEPTED_DIFFERENCES: readonly AcceptedDifference[] = [
     reason: `A subscriber that takes nothing for 4 s cannot be told from a cycle. ${ONE_RULE}`,
   },
   {
-    rows: /^messages\/slow-beside-fast\/pause-drain$/,
+    rows: DRAINED_STAGES,
     figure: 'seconds to drain to a slow consumer',
     limit: { factor: 1.25, margin: 6 },
-    measured: 'a pause of 30 s: 6.7 / 3.1 s, for a queue of 4.3 / 1 MiB',
-    reason: `A stage whose subscriber has paused for over 4 s has a longer queue to drain. ${ONE_RULE}`,
+    measured: 'streamed-response/pause-consumer-drain with a pause of 30 s: 15 / 8.4 s, for 2.6 / 1.1 MiB',
+    reason: LONGER_QUEUE,
+  },
+  {
+    rows: DRAINED_CONSUMERS,
+    figure: 'messages lost with a slow consumer',
+    limit: { factor: 2.5, margin: 1 },
+    measured: 'slow-beside-fast/consumer-drain with handlers of 6 s: 44 / 22, and both drains say "deadline"',
+    reason: LONGER_QUEUE,
   },
   {
     rows: CYCLES,
@@ -44,8 +55,8 @@ export const ACCEPTED_DIFFERENCES: readonly AcceptedDifference[] = [
   {
     rows: CYCLES,
     figure: 'seconds to finish',
-    limit: ALL_DOUBLINGS,
-    measured: 'cycle/calm: 16 / 2.7 s',
+    limit: LONGEST_STANDSTILL,
+    measured: 'cycle/calm: 16 / 2.7 s, and 108 / 60 s for a cycle that needs 27 MiB',
     reason: SLOWER_CYCLE,
   },
   ...['lost messages', 'messages lost with a slow consumer'].map((figure) => ({
