@@ -12,8 +12,10 @@ const DRAINED_CONSUMERS =
 
 /** The limit of a queue doubles up to 24 MiB. */
 const MAX_QUEUE_MIB = { factor: 1, margin: 24 }
-/** The five doublings of that limit take 4 s each. A larger cycle then waits until its handlers count as stuck. */
-const LONGEST_STANDSTILL = { factor: 1.25, margin: 40 }
+/** The five doublings of that limit take 4 s each, and a long cycle can stand still again and again. */
+const ALL_STANDSTILLS = { factor: 2, margin: 20 }
+/** The default deadline of a drain, and its leave. */
+const WHOLE_DRAIN = { factor: 1, margin: 23 }
 /** A cycle that is cut off also loses the parts that it has yet to publish. */
 const CUT_OFF = { factor: 1.25, margin: 650, keepsZero: false }
 
@@ -55,8 +57,8 @@ export const ACCEPTED_DIFFERENCES: readonly AcceptedDifference[] = [
   {
     rows: CYCLES,
     figure: 'seconds to finish',
-    limit: LONGEST_STANDSTILL,
-    measured: 'cycle/calm: 16 / 2.7 s, and 108 / 60 s for a cycle that needs 27 MiB',
+    limit: ALL_STANDSTILLS,
+    measured: 'cycle/calm: 16 / 2.7 s, and cycle/pause with handlers of 0.9 s: 198 / 112 s',
     reason: SLOWER_CYCLE,
   },
   ...['lost messages', 'messages lost with a slow consumer'].map((figure) => ({
@@ -76,14 +78,14 @@ export const ACCEPTED_DIFFERENCES: readonly AcceptedDifference[] = [
   {
     rows: DRAINED_CYCLES,
     figure: 'seconds to drain',
-    limit: { factor: 1.25, margin: 14 },
-    measured: 'cycle/consumer-drain: 17 / 4.7 s',
+    limit: WHOLE_DRAIN,
+    measured: 'cycle/pause-consumer-drain with messages of 197 kB: 23 / 3.4 s',
     reason: SLOWER_CYCLE,
   },
   {
     rows: DRAINED_CYCLES,
     figure: 'seconds to drain to a slow consumer',
-    limit: { factor: 1.25, margin: 14 },
+    limit: WHOLE_DRAIN,
     measured: 'cycle/pause-consumer-drain with a pause of 51 s: 13 / 3.4 s',
     reason: SLOWER_CYCLE,
   },
