@@ -4,6 +4,7 @@
  * minutes, so that the tables stop growing. Memory is judged after half an hour; an hour is better.
  */
 
+import { wallClock } from '../../support/processes/child-process.ts'
 import type { Scenario } from '../pool.ts'
 import type { PoolMember } from '../pool-members.ts'
 import { comeAndGo } from './churn.ts'
@@ -45,6 +46,10 @@ function parts(members: readonly PoolMember[]): { killed: PoolMember[]; frozen: 
   }
 }
 
+function agentsOf(members: readonly PoolMember[]): string[] {
+  return members.filter(({ kind }) => kind === 'serf').map(({ name }) => name)
+}
+
 export const everything: Scenario = {
   name: 'everything',
   title: 'All faults at once',
@@ -66,6 +71,8 @@ export const everything: Scenario = {
     while (performance.now() < end) {
       const until = performance.now() + Math.max(MIN_ROUND_MS, Math.min(ROUND, end - performance.now()))
       const half = (performance.now() + until) / 2
+      // An agent that has rightly suspected another one can miss its refutation, which Serf does not repeat.
+      const outdated = pool.record.expectFailure(agentsOf([...killed, ...frozen]), agentsOf(pool.members))
       const [last] = await Promise.all([
         rotations(sealed, key, until - 5_000),
         comeAndGo(pool, 20, until),
@@ -81,6 +88,7 @@ export const everything: Scenario = {
         slowListeners(pool, agent, 20, until),
       ])
       key = last
+      outdated.until = wallClock() + MAX_SUSPICION_MS
       await pool.recover(BOUND)
       await sealed.recover(BOUND)
       await oneKey(sealed, key)
