@@ -194,17 +194,25 @@ for (let seed = 1; seed <= (IS_RELEASE ? 50 : 2); seed++)
         (reply) => results.push({ id: reply.text(), phase }),
         (error) => results.push({ id, phase, error }),
       )
-    const work = async (id: string) => {
+    let lastRun: { owner: string; caller: string } | undefined
+    const work = async (id: string, owner: string, caller: string) => {
       runs.set(id, (runs.get(id) ?? 0) + 1)
+      lastRun = { owner, caller }
       await sleep(40)
       return id
+    }
+    /** A fault must interrupt a running call, whatever the seed. */
+    const untilCallEnters = (nodes: readonly { name: string }[]) => {
+      const isInside = (member: string) => nodes.some(({ name }) => name === member)
+      lastRun = undefined
+      return sim.until(() => lastRun !== undefined && isInside(lastRun.owner) && !isInside(lastRun.caller))
     }
     const program = async (cluster: Cluster) => {
       isServing.add(cluster)
       setInterval(() => isServing.has(cluster) && call(cluster), 40)
       // Until then, this member owns keys and refuses their requests.
       await sleep(300)
-      cluster.subscribe('work', (message) => work(message.text()))
+      cluster.subscribe('work', (message) => work(message.text(), cluster.localMember().name, message.source))
     }
     const sim = await simulate({ nodes: 4, seed, program })
     t.after(() => sim.end())
@@ -218,6 +226,7 @@ for (let seed = 1; seed <= (IS_RELEASE ? 50 : 2); seed++)
     }
     phase = 'kill'
     for (const node of sim.nodes.slice(0, 2)) {
+      await untilCallEnters([node])
       node.kill()
       await sim.advance('2s')
       await node.restart()
@@ -225,6 +234,7 @@ for (let seed = 1; seed <= (IS_RELEASE ? 50 : 2); seed++)
     }
     phase = 'partition'
     for (const time of ['2s', '12s']) {
+      await untilCallEnters(sim.nodes.slice(0, 2))
       sim.partition(sim.nodes.slice(0, 2))
       await sim.advance(time)
       sim.heal()
