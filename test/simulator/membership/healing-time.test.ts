@@ -22,12 +22,13 @@ const SPLITS = [
   [2, 2],
   [3, 3],
   [4, 2],
+  // Where packets are refused, this cluster takes most of the other members for crashed.
+  [20, 3],
   ...(IS_RELEASE
     ? [
         [3, 2],
         [10, 2],
         [10, 10],
-        [20, 3],
         [40, 2],
       ]
     : []),
