@@ -22,6 +22,9 @@ import {
   withoutRegistry,
 } from './installations.ts'
 
+/** npm installs the build tools and builds the package, beside the builds of the other files. */
+const INSTALL_TIMEOUT_MS = 1_200_000
+
 const skip = await withoutRegistry()
 
 /**
@@ -106,7 +109,11 @@ describe('installs from a git URL', { concurrency: 2, skip }, () => {
       // Otherwise only `yarn node` finds the package.
       const env = { ...(await shellWith(version)), YARN_NODE_LINKER: 'node-modules' }
       const [, ...args] = documented('sh').trim().split(' ')
-      await run('node', [join(await hosts(), 'node_modules', program), ...args], { cwd: folder, env })
+      await run('node', [join(await hosts(), 'node_modules', program), ...args], {
+        cwd: folder,
+        env,
+        timeout: INSTALL_TIMEOUT_MS,
+      })
       const use =
         "console.log(typeof require('folkmoot').Cluster, typeof require('folkmoot/simulator').simulate)"
       assert.equal(await run('node', ['--eval', use], { cwd: folder, env }), 'function function\n')
