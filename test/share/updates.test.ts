@@ -119,8 +119,11 @@ test('after an install in place, old processes leave the member to a new one', a
 
   // Only the old process remains, and the thread on the disk is not of its build.
   await fresh.end()
-  await old.becomes('isolated')
-  assert.match((await old.call('log')).join(), /Folkmoot was updated to .* Restart the process/)
+  // If that thread starts slowly, the process is isolated before it knows the reason.
+  await eventually('the warning about the update', async () =>
+    /Folkmoot was updated to .* Restart the process/.test((await old.call('log')).join()),
+  )
+  assert.equal(await old.call('connection'), 'isolated')
   await SharingProcess.start(t, options, build)
   await old.becomes('joined')
 })
