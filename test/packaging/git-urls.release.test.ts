@@ -16,14 +16,12 @@ import {
   consumer,
   folderIn,
   hosts,
+  LONG_COMMAND_TIMEOUT_MS,
   root,
   run,
   shellWith,
   withoutRegistry,
 } from './installations.ts'
-
-/** npm installs the build tools and builds the package, beside the builds of the other files. */
-const INSTALL_TIMEOUT_MS = 1_200_000
 
 const skip = await withoutRegistry()
 
@@ -112,7 +110,8 @@ describe('installs from a git URL', { concurrency: 2, skip }, () => {
       await run('node', [join(await hosts(), 'node_modules', program), ...args], {
         cwd: folder,
         env,
-        timeout: INSTALL_TIMEOUT_MS,
+        // Only npm gets the clone as it is, so it installs the build tools and builds the package.
+        ...(manager === 'npm' && { timeout: LONG_COMMAND_TIMEOUT_MS }),
       })
       const use =
         "console.log(typeof require('folkmoot').Cluster, typeof require('folkmoot/simulator').simulate)"

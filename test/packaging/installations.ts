@@ -47,6 +47,8 @@ const SOURCES = [
 const NODE_VERSIONS: Record<string, string> = { 20: '20.19.3', 22: '22.12.0', 24: '24.16.0', 26: '26.10.0' }
 export const NODE_LINES: readonly string[] = Object.keys(NODE_VERSIONS)
 const CREATION_TIMEOUT = 400_000
+/** For a command that takes minutes of CPU time, beside the builds of the other files of its stage. */
+export const LONG_COMMAND_TIMEOUT_MS = 1_200_000
 /** Folders of older sources are removed after this time. */
 const STALE = 3_600_000
 
