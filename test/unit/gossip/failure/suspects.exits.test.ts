@@ -205,6 +205,25 @@ test('gives a member that nobody watches three seconds to be back', () => {
   assert.match(JSON.stringify(lone.replies.get(id)), /"refused, seen by self and a"/)
 })
 
+test('keeps pinging a member that has only refused, but not one whose connection has closed', () => {
+  function isPingedAfterFailure(hasConnection: boolean): boolean {
+    const lone = cluster()
+    lone.advance(15_000)
+    if (hasConnection) {
+      hold(lone)
+      end(lone)
+    }
+    lone.receive(suspect('peer', 5, 'a'))
+    answerFor(lone, 3_300, 'refused')
+    assert.ok(hasFailed(lone))
+    lone.advance(2_000)
+    return lone.toDetector.some(
+      (mail) => mail.type === 'ping-members' && mail.targets.some(({ row }) => row === ROW),
+    )
+  }
+  assert.deepEqual([isPingedAfterFailure(false), isPingedAfterFailure(true)], [true, false])
+})
+
 test('leaves a new member to its suspicion, since it may not have connected yet', () => {
   const lone = cluster()
   lone.receive(suspect('peer', 5, 'a'))
