@@ -13,9 +13,9 @@ import { parseArgs } from 'node:util'
 const SHARED_INPUTS = ['build.mjs', 'package.json', 'package-lock.json', 'tsconfig.json', 'src', 'workers']
 const TARGETS = {
   dist: {
-    config: 'test/build.config.mjs',
+    config: 'test/tools/build/build.config.mjs',
     inputs: [...SHARED_INPUTS, 'bench', 'test'],
-    finalScript: 'dist/test/compiled-package.js',
+    finalScript: 'dist/test/tools/build/compiled-package.js',
   },
   lib: { config: 'tsdown.config.ts', inputs: [...SHARED_INPUTS, 'tsdown.config.ts'] },
 }

@@ -1,9 +1,9 @@
 /** The command line of `npm run bench`. */
 import { join } from 'node:path'
+import { checkCapacity, MIN_MEMBERS } from '../test/support/large/capacity.ts'
 import { readReport } from '../test/support/report/files.ts'
 import type { Report } from '../test/support/report/report.ts'
 import { Usage, wholeNumber } from '../test/support/usage.ts'
-import { checkCapacity, MIN_MEMBERS } from './large/capacity.ts'
 import { SECTIONS, type Section, type Settings, sectionOf } from './sections.ts'
 
 export interface Plan {

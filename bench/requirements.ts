@@ -1,11 +1,12 @@
 /** The programs and privileges that sections can use besides Node.js. */
+
+import { hasFirewall } from '../test/support/large/firewall.ts'
+import { hasSerfLibrary } from '../test/support/measured/serf-library-process.ts'
 import { brokerVersion } from '../test/support/processes/brokers.ts'
 import { hasOwnNetwork } from '../test/support/processes/own-network.ts'
 import { MISSING_COMMITS } from '../test/support/released.ts'
 import { serfVersion } from '../test/support/report/machine.ts'
 import { HAS_POSTGRES } from '../test/support/servers/postgres-server.ts'
-import { hasFirewall } from './large/firewall.ts'
-import { hasSerfLibrary } from './members/serf-library-process.ts'
 
 /** `remedy` names Debian's packages. */
 export const REQUIREMENTS = {

@@ -72,5 +72,5 @@ jobs:
       - uses: actions/cache@v4
         with:
           path: /var/cache/folkmoot
-          key: tools-${{ hashFiles('test/support/released.ts', 'test/support/servers/*.sh', 'test/packaging/installations.ts', 'test/packaging/*/package-lock.json') }}
+          key: tools-${{ hashFiles('test/support/released.ts', 'test/support/servers/*.sh', 'test/package/installations.ts', 'test/package/*/package-lock.json') }}
       - run: bash .ci/run ${{ matrix.stage }}

@@ -4,10 +4,10 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Cluster } from 'folkmoot'
 import { makeCompound } from '../../src/wire/framing/packet.ts'
 import { MESSAGE } from '../../src/wire/message-types.ts'
+import { PackedCluster } from '../../test/support/measured/packed.ts'
 import { alive, claim } from '../../test/support/messages.ts'
 import { ownCpuMs } from '../../test/support/processes/process-cost.ts'
 import { utf8 } from '../../test/support/text.ts'
-import { PackedCluster } from '../members/packed.ts'
 
 const ROUNDS = 10
 const MEMBERS_PER_PACKET = 5

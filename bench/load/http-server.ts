@@ -4,7 +4,7 @@
  */
 import { once } from 'node:events'
 import { createServer } from 'node:http'
-import { PackedCluster } from '../members/packed.ts'
+import { PackedCluster } from '../../test/support/measured/packed.ts'
 
 export type Beside = 'nothing' | 'per-actor' | 'one' | 'none'
 

@@ -37,7 +37,7 @@ async function hold(held: Held): Promise<void> {
     await Promise.all(workers.map((worker) => once(worker, 'online')))
     return
   }
-  const { PackedCluster } = await import('./packed.ts')
+  const { PackedCluster } = await import('../../test/support/measured/packed.ts')
   await PackedCluster.create({ nodeName: 'one', bind: '127.0.0.1:0', threads: held })
 }
 

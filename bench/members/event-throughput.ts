@@ -4,11 +4,11 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
+import { waitUntilSteady } from '../../test/support/measured/measured-member.ts'
 import { MemberHost } from '../../test/support/processes/member-host.ts'
 import { runInOwnNetwork, trafficSoFar } from '../../test/support/processes/own-network.ts'
 import { cpuOf } from '../../test/support/processes/process-cost.ts'
 import { quantile } from '../../test/support/report/statistics.ts'
-import { waitUntilSteady } from './measured-member.ts'
 
 export type Rate = number | 'loop'
 

@@ -1,8 +1,8 @@
 /** A Folkmoot member in its own process: an application with one listener. */
 import type { Readable } from 'node:stream'
 import type { ClusterOptions } from 'folkmoot'
+import type { EmbeddedMember } from '../../test/support/measured/measured-member.ts'
 import { BUNDLE, MemberHost } from '../../test/support/processes/member-host.ts'
-import type { EmbeddedMember } from './measured-member.ts'
 
 /** The payload of every event that it sends. */
 const PAYLOAD = 'x'.repeat(32)

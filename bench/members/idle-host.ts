@@ -4,13 +4,13 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
+import { SerfAgentProcess } from '../../test/support/measured/serf-agent-process.ts'
 import { BUNDLE } from '../../test/support/processes/member-host.ts'
 import { MessagingProcess } from '../../test/support/processes/messaging-process.ts'
 import { run } from '../../test/support/processes/namespaces.ts'
 import { runInOwnNetwork } from '../../test/support/processes/own-network.ts'
 import { cpuOf } from '../../test/support/processes/process-cost.ts'
 import { PREVIOUS_RELEASE, releasedLibrary } from '../../test/support/released.ts'
-import { SerfAgentProcess } from './serf-agent-process.ts'
 
 /** Members with the same options. All groups but that of Serf agents form one cluster. */
 export interface Group {

@@ -7,10 +7,10 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { writeAlive } from '../../src/wire/messages/claim.ts'
 import { Writer } from '../../src/wire/msgpack/writer.ts'
+import { PackedCluster } from '../../test/support/measured/packed.ts'
 import { ownCpuMs } from '../../test/support/processes/process-cost.ts'
 import { median } from '../../test/support/report/statistics.ts'
 import { Peer } from '../load/process.ts'
-import { PackedCluster } from './packed.ts'
 
 export interface TableCosts {
   members: number

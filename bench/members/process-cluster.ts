@@ -5,10 +5,10 @@
  */
 import type { Readable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { SerfAgentProcess } from '../../test/support/measured/serf-agent-process.ts'
+import { SerfLibraryProcess } from '../../test/support/measured/serf-library-process.ts'
 import { PREVIOUS_RELEASE, releasedLibrary } from '../../test/support/released.ts'
 import { FolkmootProcess } from './folkmoot-process.ts'
-import { SerfAgentProcess } from './serf-agent-process.ts'
-import { SerfLibraryProcess } from './serf-library-process.ts'
 
 /** One process of the cluster. */
 export interface ClusterMember {

@@ -92,7 +92,7 @@ async function work(sharing: string, share: string): Promise<void> {
 
 /** Returns the processor time of this process when the member is there. */
 async function hold(sharing: string, share: string): Promise<NodeJS.CpuUsage> {
-  const { PackedCluster } = await import('./packed.ts')
+  const { PackedCluster } = await import('../../test/support/measured/packed.ts')
   const own = sharing === 'shared' ? { share, nodeName: 'host' } : { nodeName: `worker-${process.pid}` }
   const member = await PackedCluster.create({ ...own, bind: '127.0.0.1:0' })
   const used = process.cpuUsage()

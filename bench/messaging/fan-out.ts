@@ -1,6 +1,7 @@
 /** The first published message in a large simulated cluster, which opens a link to every member. */
+
+import { packedSimulate } from '../../test/support/measured/packed.ts'
 import { mainThreadTime } from '../../test/support/processes/process-cost.ts'
-import { packedSimulate } from '../members/packed.ts'
 
 const HOUR_MS = 3_600_000
 /** Gossip is switched off, since a cluster of 1,000 would take minutes to converge. */

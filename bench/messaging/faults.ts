@@ -1,9 +1,9 @@
 /** Links between real processes: how soon a kill rejects requests, and what a flood does to pings. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Cluster, ClusterOptions } from 'folkmoot'
+import { PackedCluster } from '../../test/support/measured/packed.ts'
 import { BUNDLE } from '../../test/support/processes/member-host.ts'
 import { FLOODED, MessagingProcess } from '../../test/support/processes/messaging-process.ts'
-import { PackedCluster } from '../members/packed.ts'
 
 export const PENDING_REQUESTS = 100
 export const FLOOD_MESSAGE_BYTES = 100_000

@@ -33,7 +33,7 @@ function failed(error: Error & { reason?: string }): Outcome {
 }
 
 async function member(nodeName: string) {
-  const { PackedCluster } = await import('../members/packed.ts')
+  const { PackedCluster } = await import('../../test/support/measured/packed.ts')
   return PackedCluster.create({ nodeName, bind: `${HOST}:0` })
 }
 

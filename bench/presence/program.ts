@@ -4,9 +4,9 @@ import type { Cluster } from 'folkmoot'
 import type { Presence } from 'folkmoot/presence'
 import { createClient } from 'redis'
 import { Fifo } from '../../src/util/fifo.ts'
+import { PackedCluster, packedPresence } from '../../test/support/measured/packed.ts'
 import { serveCalls } from '../../test/support/processes/child-process.ts'
 import { heldBytes, mainThreadTime } from '../../test/support/processes/process-cost.ts'
-import { PackedCluster, packedPresence } from '../members/packed.ts'
 
 export type SystemName = 'Folkmoot' | 'Redis'
 

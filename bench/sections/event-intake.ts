@@ -2,6 +2,17 @@
  * Received and sent user events: the processor time of a receiving member at rising rates, lost
  * events, and the processor time of a sending member. Folkmoot and Serf take turns.
  */
+
+import {
+  type EmbeddedMember,
+  type MeasuredMember,
+  waitUntilSteady,
+} from '../../test/support/measured/measured-member.ts'
+import {
+  hasSerfLibrary,
+  SerfLibraryProcess,
+  startSerf,
+} from '../../test/support/measured/serf-library-process.ts'
 import { cpuOf } from '../../test/support/processes/process-cost.ts'
 import type { Context, Plot, SectionResult, Table } from '../../test/support/report/report.ts'
 import {
@@ -14,8 +25,6 @@ import {
 } from '../../test/support/report/statistics.ts'
 import { Peer } from '../load/process.ts'
 import { FolkmootProcess } from '../members/folkmoot-process.ts'
-import { type EmbeddedMember, type MeasuredMember, waitUntilSteady } from '../members/measured-member.ts'
-import { hasSerfLibrary, SerfLibraryProcess, startSerf } from '../members/serf-library-process.ts'
 import { againLabel, entrantsOf, runsOf, Schedule } from '../schedule.ts'
 
 /** Events per second. */

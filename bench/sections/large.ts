@@ -1,14 +1,11 @@
 /** Hundreds of live members on real sockets, while they join, fail, heal a partition, and are replaced. */
 import { pushPullPeriod } from '../../src/gossip/table/protocol-rules.ts'
 import { LAN } from '../../src/options/defaults.ts'
-import type { Cell, Context, SectionResult, Table } from '../../test/support/report/report.ts'
-import { formatCell, formatNumber, spreadOf } from '../../test/support/report/statistics.ts'
-import { checkNames } from '../../test/support/usage.ts'
-import { MIN_MEMBERS } from '../large/capacity.ts'
-import { completionCell, gossipEndCell } from '../large/cells.ts'
-import { hasFirewall } from '../large/firewall.ts'
-import type { Measurement } from '../large/large-cluster.ts'
-import type { Kind } from '../large/pack.ts'
+import { MIN_MEMBERS } from '../../test/support/large/capacity.ts'
+import { completionCell, gossipEndCell } from '../../test/support/large/cells.ts'
+import { hasFirewall } from '../../test/support/large/firewall.ts'
+import type { Measurement } from '../../test/support/large/large-cluster.ts'
+import type { Kind } from '../../test/support/large/pack.ts'
 import {
   chooseSystems,
   DEPLOY,
@@ -21,8 +18,11 @@ import {
   SYSTEMS,
   type Trial,
   type TrialOrder,
-} from '../large/trial.ts'
-import { verdictOn } from '../large/verdict.ts'
+} from '../../test/support/large/trial.ts'
+import { verdictOn } from '../../test/support/large/verdict.ts'
+import type { Cell, Context, SectionResult, Table } from '../../test/support/report/report.ts'
+import { formatCell, formatNumber, spreadOf } from '../../test/support/report/statistics.ts'
+import { checkNames } from '../../test/support/usage.ts'
 import { entrantsOf } from '../schedule.ts'
 
 type Order = TrialOrder & { label: string }

@@ -4,14 +4,14 @@
  * answered pings per second, and the processor time of each.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { MeasuredMember } from '../../test/support/measured/measured-member.ts'
+import { SerfAgentProcess } from '../../test/support/measured/serf-agent-process.ts'
 import { cpuOf } from '../../test/support/processes/process-cost.ts'
 import { serfVersion } from '../../test/support/report/machine.ts'
 import type { Context, SectionResult } from '../../test/support/report/report.ts'
 import { formatNumber, quantile, spreadOf } from '../../test/support/report/statistics.ts'
 import { Peer } from '../load/process.ts'
 import { FolkmootProcess } from '../members/folkmoot-process.ts'
-import type { MeasuredMember } from '../members/measured-member.ts'
-import { SerfAgentProcess } from '../members/serf-agent-process.ts'
 import { entrantsOf, Schedule } from '../schedule.ts'
 
 const POOL = 10_000

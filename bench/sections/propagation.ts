@@ -1,4 +1,6 @@
 /** How soon all of 30 processes have an event, a tag change or a query, and detect a crash. */
+
+import { hasSerfLibrary } from '../../test/support/measured/serf-library-process.ts'
 import { PREVIOUS_RELEASE, releasedFolder } from '../../test/support/released.ts'
 import { serfVersion } from '../../test/support/report/machine.ts'
 import type { Context, Plot, SectionResult } from '../../test/support/report/report.ts'
@@ -6,7 +8,6 @@ import { quantile, spreadOf } from '../../test/support/report/statistics.ts'
 import { checkNames } from '../../test/support/usage.ts'
 import type { MemberKind } from '../members/process-cluster.ts'
 import { measurePropagation, type Operation, type PropagationOrder } from '../members/propagation.ts'
-import { hasSerfLibrary } from '../members/serf-library-process.ts'
 import { entrantsOf } from '../schedule.ts'
 
 /** Within `settleMs`, each member has probed all others. */

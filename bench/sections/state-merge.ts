@@ -4,6 +4,8 @@
  * per member until the application lists all.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { MeasuredMember } from '../../test/support/measured/measured-member.ts'
+import { hasSerfLibrary, startSerf } from '../../test/support/measured/serf-library-process.ts'
 import { cpuOf, memoryOf, resetPeak } from '../../test/support/processes/process-cost.ts'
 import type { Context, Plot, SectionResult } from '../../test/support/report/report.ts'
 import {
@@ -16,8 +18,6 @@ import {
 } from '../../test/support/report/statistics.ts'
 import { Peer } from '../load/process.ts'
 import { FolkmootProcess } from '../members/folkmoot-process.ts'
-import type { MeasuredMember } from '../members/measured-member.ts'
-import { hasSerfLibrary, startSerf } from '../members/serf-library-process.ts'
 import { againLabel, entrantsOf, runsOf, Schedule } from '../schedule.ts'
 
 const SIZES = [1_000, 10_000, 100_000]

@@ -1,11 +1,8 @@
 /** The same measurements at rising member counts: live while the machine carries them, and then simulated. */
 import { pushPullPeriod } from '../../src/gossip/table/protocol-rules.ts'
 import { LAN } from '../../src/options/defaults.ts'
-import type { Cell, Context, Plot, SectionResult } from '../../test/support/report/report.ts'
-import { formatNumber, spreadOf } from '../../test/support/report/statistics.ts'
-import { checkNames } from '../../test/support/usage.ts'
-import { MIN_MEMBERS } from '../large/capacity.ts'
-import { completionCell } from '../large/cells.ts'
+import { MIN_MEMBERS } from '../../test/support/large/capacity.ts'
+import { completionCell } from '../../test/support/large/cells.ts'
 import {
   chooseSystems,
   defaultJoinRate,
@@ -15,7 +12,10 @@ import {
   SYSTEMS,
   type Trial,
   type TrialOrder,
-} from '../large/trial.ts'
+} from '../../test/support/large/trial.ts'
+import type { Cell, Context, Plot, SectionResult } from '../../test/support/report/report.ts'
+import { formatNumber, spreadOf } from '../../test/support/report/statistics.ts'
+import { checkNames } from '../../test/support/usage.ts'
 import { entrantsOf, rotated } from '../schedule.ts'
 import { simulate } from '../simulated/scenarios.ts'
 

@@ -7,8 +7,8 @@ import { createAdapter as createRedisAdapter } from '@socket.io/redis-adapter'
 import { createClient } from 'redis'
 import { Server } from 'socket.io'
 import { io as connect } from 'socket.io-client'
+import { PackedCluster, packedSocketIo } from '../../test/support/measured/packed.ts'
 import { serveCalls } from '../../test/support/processes/child-process.ts'
-import { PackedCluster, packedSocketIo } from '../members/packed.ts'
 
 export type AdapterName = 'Folkmoot' | 'Redis'
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { officialNode, run, withoutRegistry } from '../packaging/installations.ts'
+import { officialNode, run, withoutRegistry } from '../package/installations.ts'
 
 test('replaces Temporal.Now on Node 26', { skip: await withoutRegistry() }, async () => {
   const file = join(import.meta.dirname, 'virtual-time.test.js')

@@ -1,11 +1,11 @@
 /** The kinds of runs that find planted bugs. */
 import { CALM, chaos, play, type Scenario, ScenarioFailed, World } from '../support/simulated/simulator.ts'
-import { ON_BAD_NETWORK, playBurst, WHOLE } from './events/event-bursts.ts'
-import { LeadBroken, runLead } from './leaders/run.ts'
+import { ON_BAD_NETWORK, playBurst, WHOLE } from './gossip/events/event-bursts.ts'
 import { runLinks } from './links/run.ts'
 import { runSharedLinks } from './links/shared-run.ts'
 import { runPresence } from './presence/run.ts'
 import { Broken } from './presence/user.ts'
+import { LeadBroken, runLead } from './stores/run.ts'
 
 const QUIET: Scenario = {
   seed: 1,

@@ -8,7 +8,7 @@ export const nameOf = (index: number): string => `web-${index}`
 
 export function links(security: 'plain' | 'keys'): Open {
   return async ({ index, ip, onRequest, onMessage }) => {
-    const { PackedCluster } = await import('../../members/packed.ts')
+    const { PackedCluster } = await import('../../../test/support/measured/packed.ts')
     const cluster = await PackedCluster.create({
       nodeName: nameOf(index),
       bind: `${ip}:0`,

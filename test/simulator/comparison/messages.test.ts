@@ -1,4 +1,4 @@
-import { PROGRAMS } from '../../stress/regressions/simulated/message-programs.ts'
+import { PROGRAMS } from '../../tools/comparison/simulated/message-programs.ts'
 import { testSample } from './sample.ts'
 
 const histories = Object.keys(PROGRAMS).flatMap((program) => [

@@ -3,12 +3,12 @@ import assert from 'node:assert/strict'
 import { cpSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
-import { compare, type Row, tableOf } from '../../stress/regressions/compare.ts'
-import { simulatedRows } from '../../stress/regressions/simulated/rows.ts'
 import { temporaryFolder } from '../../support/local.ts'
 import { PREVIOUS_RELEASE, releasedFolder, withoutReleased } from '../../support/released.ts'
 import { SEED, scaled } from '../../support/scale.ts'
 import { suiteScope } from '../../support/suite-scope.ts'
+import { compare, type Row, tableOf } from '../../tools/comparison/compare.ts'
+import { simulatedRows } from '../../tools/comparison/simulated/rows.ts'
 
 /** Not every history shows a damage, so its test ignores the variable SEED. */
 const DAMAGE_SEED = 1

@@ -1,4 +1,4 @@
-/** `messaging/during-start.test.ts` in virtual time. */
+/** `integration/links/during-start.test.ts` in virtual time. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Cluster } from 'folkmoot'

@@ -136,7 +136,7 @@ test('reports each change of a result, also after long silence, and nothing else
 
 test('passes values and headers to and from a simulated handler thread', async (t) => {
   const { sim, a, b } = await scene(t)
-  const module = new URL('../../messaging/thread-handlers.js', import.meta.url)
+  const module = new URL('../../integration/links/thread-handlers.js', import.meta.url)
   b.handle('message', 't', { module, export: 'headersOf' })
   const [target] = await sim.settled(a.subscribers('t'))
   const reply = await sim.settled(a.request(target, 't', { id: 7 }, { headers: { tenant: 'acme' } }))

@@ -6,7 +6,7 @@ import { modulePath } from '../../support/checkout.ts'
 import type { Finding, Search } from './planted-bugs.ts'
 
 const { replacement, trial, scenario, seeds, wanted }: Search = workerData
-register(pathToFileURL(modulePath('test/mutations/hooks.ts')), { data: { replacement } })
+register(pathToFileURL(modulePath('test/tools/mutations/hooks.ts')), { data: { replacement } })
 // Only modules that load from here on have the bug.
 const { TRIALS } = await import('../trials.ts')
 

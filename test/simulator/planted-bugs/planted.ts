@@ -1,7 +1,7 @@
 /** The bugs that the simulator must find. `find-seeds.ts` stores seeds that find each. */
 
-import type { Bug } from '../../mutations/replacement.ts'
 import type { Scenario } from '../../support/simulated/simulator.ts'
+import type { Bug } from '../../tools/mutations/replacement.ts'
 import type { Trial } from '../trials.ts'
 
 export interface PlantedBug extends Bug {

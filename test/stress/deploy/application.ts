@@ -3,8 +3,8 @@ import { existsSync } from 'node:fs'
 import { register } from 'node:module'
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import type * as Folkmoot from 'folkmoot'
-import type { Replacement } from '../../mutations/hooks.ts'
 import { serveCalls } from '../../support/processes/child-process.ts'
+import type { Replacement } from '../../tools/mutations/hooks.ts'
 import { BACKLOG, ECHO, type Happening, NEWS } from './history.ts'
 import { Journal, now } from './journal.ts'
 
@@ -214,7 +214,8 @@ function sendTraffic(tick: number): void {
 
 const controls = {
   async load({ library, replacement }: Build): Promise<void> {
-    if (replacement) register(new URL('../../mutations/hooks.js', import.meta.url), { data: { replacement } })
+    if (replacement)
+      register(new URL('../../tools/mutations/hooks.js', import.meta.url), { data: { replacement } })
     folkmoot = await import(library)
   },
 

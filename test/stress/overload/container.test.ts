@@ -1,7 +1,7 @@
 /** The short form of the scenario `container`. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { textOf } from '../../docs/pages.ts'
+import { textOf } from '../../integration/docs/pages.ts'
 import { MEMORY_EPISODES, MEMORY_LIMIT } from './episodes.ts'
 import { assertEpisode } from './short-run.ts'
 

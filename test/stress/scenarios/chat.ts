@@ -1,5 +1,5 @@
 /** The chat example under rolling deployments, as its clients see it. */
-import { ChatRoom } from '../../examples/chat-room.ts'
+import { ChatRoom } from '../../integration/docs/examples/chat-room.ts'
 import type { Scenario } from '../pool.ts'
 
 const CLIENTS = 300

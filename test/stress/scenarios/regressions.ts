@@ -1,8 +1,8 @@
 /** The same workloads with this build and with the previous release. */
 import { during } from '../../support/overload/loops.ts'
+import { show } from '../../tools/comparison/compare.ts'
+import { playShortForm, tellingLines } from '../../tools/comparison/overload/short-form.ts'
 import type { Scenario, StressPool } from '../pool.ts'
-import { show } from '../regressions/compare.ts'
-import { playShortForm, tellingLines } from '../regressions/overload/short-form.ts'
 
 export const regressions: Scenario = {
   name: 'regressions',

@@ -1,9 +1,10 @@
 /** Churn and a partition in a cluster of the user's size, without privileges. */
-import { checkCapacity } from '../../../bench/large/capacity.ts'
-import { MachineLimit } from '../../../bench/large/pack.ts'
-import { defaultJoinRate, runTrial, type Trial } from '../../../bench/large/trial.ts'
-import { wasSaturated } from '../../../bench/large/verdict.ts'
+
 import { messageOf } from '../../../src/util/error-text.ts'
+import { checkCapacity } from '../../support/large/capacity.ts'
+import { MachineLimit } from '../../support/large/pack.ts'
+import { defaultJoinRate, runTrial, type Trial } from '../../support/large/trial.ts'
+import { wasSaturated } from '../../support/large/verdict.ts'
 import { formatNumber } from '../../support/report/statistics.ts'
 import type { Scenario } from '../pool.ts'
 import type { RunRecord } from '../record.ts'

@@ -15,7 +15,7 @@ import {
   UserEventCursor,
 } from '../../../src/wire/messages/user-events.ts'
 import { encodeTree } from '../../../src/wire/objects/encode.ts'
-import { asBytes } from '../../fuzz/inputs.ts'
+import { asBytes } from '../fuzz-inputs.ts'
 
 const SIZE = 65_000
 const filled = (fill: number, ...head: number[]) => {

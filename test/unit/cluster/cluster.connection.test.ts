@@ -1,4 +1,4 @@
-/** `cluster.connection` in virtual time. `test/cluster/membership/join.test.ts` tests it over sockets. */
+/** `cluster.connection` in virtual time. `test/integration/cluster/membership/join.test.ts` tests it over sockets. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { WaitingNotices } from '../../../src/dispatch/delivery/delivery.ts'

@@ -1,5 +1,5 @@
 /** For each rule, a bug in the main thread of the product, and steps in which the rule must find it. */
-import type { Bug } from '../../../mutations/replacement.ts'
+import type { Bug } from '../../../tools/mutations/replacement.ts'
 import type { Rule } from '../rules/index.ts'
 import type { StepName } from '../steps.ts'
 

@@ -7,7 +7,7 @@ import {
   type Verdict,
   verdictOn,
 } from '../../../../src/gossip/failure/verdict.ts'
-import { rowsOf, textOf } from '../../../docs/pages.ts'
+import { rowsOf, textOf } from '../../../integration/docs/pages.ts'
 
 type Key = keyof Observations
 /** For some observations, the values that they may have. */

@@ -1,0 +1,100 @@
+/** docs/examples/chat.mjs through a rolling deployment and a crash, with its page in Chromium. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Page } from 'playwright-core'
+import { eventually } from '../../../support/eventually.ts'
+import { open, withoutBrowser } from '../../dashboard/browser.ts'
+import { ChatClient, ChatRoom } from './chat-room.ts'
+import { skip } from './instances.ts'
+
+const CLIENTS = 9
+const MESSAGE_PAUSE_MS = 100
+const PHONE = { viewport: { width: 375, height: 667 }, colorScheme: 'dark' } as const
+const NO_FAULTS = { missed: 0, repeated: 0, wentOffline: 0, neverMoved: 0 }
+
+const textsOf = (page: Page, selector: string) => page.locator(selector).allTextContents()
+
+/** Returns a function that lists each text which the element has had since. */
+async function watch(page: Page, selector: string): Promise<() => Promise<string[]>> {
+  const texts = await page.evaluateHandle(`(() => {
+    const element = document.querySelector('${selector}')
+    const texts = [element.textContent]
+    new MutationObserver(() => texts.push(element.textContent)).observe(element, { childList: true })
+    return texts
+  })()`)
+  return async () => [...new Set((await texts.jsonValue()) as string[])]
+}
+
+test('hides a rolling deployment and a reload from its users', {
+  skip: skip || withoutBrowser,
+}, async (t) => {
+  const room = await ChatRoom.start(t, CLIENTS)
+  const pages = [await open(t, room.url), await open(t, `${room.url}/?user=<b>dan`, PHONE)]
+  const [desktop, phone] = pages
+  const everyone = String(CLIENTS + pages.length)
+  await room.allList(CLIENTS + pages.length)
+  for (const page of pages) await page.locator('#count', { hasText: everyone }).waitFor()
+  const counts = await Promise.all(pages.map((page) => watch(page, '#count')))
+  const statuses = await Promise.all(pages.map((page) => watch(page, '#status')))
+
+  await room.deploy(MESSAGE_PAUSE_MS)
+  assert.deepEqual(room.faults(), NO_FAULTS, room.describe())
+  for (const [i, page] of pages.entries()) {
+    const shown = () => textsOf(page, '.message .text')
+    await eventually('the page shows all messages', async () => (await shown()).length >= room.sent.length)
+    assert.deepEqual((await shown()).sort(), room.sent.toSorted())
+    assert.deepEqual(await counts[i](), [everyone])
+    const others = (await statuses[i]()).filter((text) => !/^Connected to chat-\d$/.test(text))
+    assert.deepEqual(others, ['Moving to another instance…'])
+  }
+  t.diagnostic(`each client got ${room.sent.length} messages`)
+
+  await t.test('keeps a user online during a reload, but not for good', async () => {
+    const [guest] = await textsOf(desktop, '#online .own .name')
+    await desktop.reload()
+    assert.equal(await desktop.locator('#online .own .name').textContent(), guest)
+    // Its delay ends after that of the page's first connection.
+    const leaving = room.clients.pop() ?? assert.fail()
+    leaving.close()
+    await room.allList(CLIENTS + 1)
+    for (const { wentOffline } of room.clients) assert.deepEqual(wentOffline, [leaving.user])
+  })
+
+  await t.test('shows text as text, with its time, its sender and the instance of each user', async () => {
+    await phone.getByLabel('Message', { exact: true }).fill('<i>hello')
+    await phone.getByRole('button', { name: 'Send' }).click()
+    assert.match((await desktop.locator('.message').textContent()) ?? '', /^<<b>dan\d\d:\d\d<i>hello$/)
+    assert.match((await phone.locator('.message.own').textContent()) ?? '', /^<You\d\d:\d\d<i>hello$/)
+    assert.equal(await desktop.locator('.message.own, b, i').count(), 0)
+    const instance = await desktop
+      .locator('#online li', { hasText: '<b>dan' })
+      .locator('.instance')
+      .textContent()
+    assert.equal(await phone.getByRole('status').textContent(), `Connected to ${instance}`)
+  })
+
+  await t.test('fits a phone', async () => {
+    await room.clients[0].send('long'.repeat(30))
+    const last = phone.getByText('longlong')
+    await last.waitFor()
+    await phone.evaluate('new Promise(requestAnimationFrame)')
+    for (const element of [last, phone.getByRole('button', { name: 'Send' })]) {
+      const { x, y, width, height } = (await element.boundingBox()) ?? assert.fail('it is hidden')
+      assert.ok(x + width <= 375 && y + height <= 667, `it ends at ${x + width}, ${y + height}`)
+    }
+    assert.equal(await phone.evaluate('document.documentElement.scrollWidth'), 375)
+  })
+
+  await t.test('reconnects after a crash, and drops the users that do not', async (t) => {
+    const status = await phone.getByRole('status').textContent()
+    const crashing = room.instances.find(({ name }) => status?.endsWith(name)) ?? assert.fail()
+    const direct = new ChatClient(crashing.url, 'direct')
+    t.after(() => direct.close())
+    const entry = phone.locator('#online li', { hasText: 'direct' })
+    await entry.waitFor()
+    await crashing.kill()
+    await phone.getByText('messages may be missing').waitFor()
+    await entry.waitFor({ state: 'detached' })
+    await phone.getByRole('status').getByText('Connected to').waitFor()
+  })
+})

@@ -1,0 +1,81 @@
+/** Single processes of the examples, and of the recipes in the guides. */
+import assert from 'node:assert/strict'
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtempSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import type { TestContext } from 'node:test'
+import ts from 'typescript'
+import { eventually } from '../../../support/eventually.ts'
+import { programFolder } from '../../../support/local.ts'
+import { freePort, freshIp } from '../../../support/networks/addresses.ts'
+import { inNamespace } from '../../../support/networks/virtual-network.ts'
+import { isRunning, kill, killAtExit } from '../../../support/processes/child-process.ts'
+import { blocksOf, pages, textOf } from '../pages.ts'
+import { type Instance, startInstances } from './instances.ts'
+
+export const GUIDE = 'docs/guide/deployment.md'
+export const CLUSTER_KEY = Buffer.alloc(32, 1).toString('base64')
+export const PRODUCTION_ACCESS = { label: 'web.production', encryptionKeys: [CLUSTER_KEY] }
+
+const folder = programFolder()
+
+export function start(t: TestContext, code: string, { args = [''], env = {}, namespace = '' }) {
+  const cwd = mkdtempSync(join(folder, 'app-'))
+  const file = join(cwd, 'main.mjs')
+  writeFileSync(file, code)
+  const [command, ...rest] = [...inNamespace(namespace), process.execPath, file, ...args]
+  const child = spawn(command, rest, { cwd, env: { PATH: process.env.PATH, ...env } })
+  killAtExit(child)
+  t.after(() => kill(child))
+  let output = ''
+  for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (output += text))
+  const closed = once(child, 'close')
+  return {
+    child,
+    output: () => output,
+    prints: (pattern: RegExp) =>
+      eventually(
+        () => `${pattern} in ${output}`,
+        () => pattern.exec(output)?.[0],
+      ),
+    async exits(status: number) {
+      await eventually(
+        () => `it exits: ${output}`,
+        () => !isRunning(child),
+      )
+      assert.equal((await closed)[0], status, output)
+    },
+  }
+}
+
+export function startServer(t: TestContext, env: Record<string, string>, namespace = '') {
+  const common = { ENVIRONMENT: 'production', CLUSTER_KEY }
+  return start(t, textOf('docs/examples/server.mjs'), { env: { ...common, ...env }, namespace })
+}
+
+/** Instances of the service in "Going to production". */
+export function startProduction(t: TestContext, count: number, lastCode?: string): Promise<Instance[]> {
+  const env = { ENVIRONMENT: 'production', CLUSTER_KEY, DRAIN_DELAY_MS: '0' }
+  return startInstances(t, 'web', {
+    count,
+    code: recipe('fastify.mjs'),
+    lastCode,
+    access: PRODUCTION_ACCESS,
+    env,
+  })
+}
+
+export async function onLoopback() {
+  const HOST = freshIp()
+  const PORT = String(await freePort(HOST))
+  return { url: `http://${HOST}:${PORT}`, env: { HOST, PORT, BIND: '127.0.0.1:0' } }
+}
+
+/** The recipe that begins with this file name, as JavaScript. */
+export function recipe(file: string): string {
+  const { code } =
+    pages.flatMap(blocksOf).find((one) => one.code.startsWith(`// ${file}\n`)) ?? assert.fail(file)
+  const options = { target: ts.ScriptTarget.ES2022, module: ts.ModuleKind.ES2022 }
+  return ts.transpile(code, { ...options, experimentalDecorators: true })
+}

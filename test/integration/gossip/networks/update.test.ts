@@ -1,0 +1,181 @@
+/**
+ * Clusters with several versions: updates of running ones, member by member, as the changelog
+ * describes, and one that stays mixed.
+ */
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import { before, describe, test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { eventually } from '../../../support/eventually.ts'
+import { type Machine, VirtualNetwork, withoutNamespaces } from '../../../support/networks/virtual-network.ts'
+import { type Program, SerfAgent, withoutSerf } from '../../../support/processes/serf-agent.ts'
+import { allAlive } from '../../../support/processes/test-member.ts'
+import {
+  PREVIOUS_RELEASE,
+  type Release,
+  releasedFolder,
+  TESTED_RELEASES,
+  withoutReleased,
+} from '../../../support/released.ts'
+import { IS_RELEASE } from '../../../support/scale.ts'
+
+const skip = withoutNamespaces || withoutSerf || withoutReleased
+/**
+ * Time for several rounds of gossip, in which messages of older members about newer ones spread.
+ */
+const SPREAD_MS = IS_RELEASE ? 5_000 : 2_000
+
+const nameOf = ({ namespace }: Machine) => namespace
+
+function programOf(release: Release): Program {
+  const folder = releasedFolder(release)
+  // The bundle starts with half the CPU time, but the older releases have none.
+  return {
+    path: join(
+      folder,
+      release === '0.1.0' || release === '0.2.0' ? 'dist/workers/cli/main.js' : 'lib/folkmoot.js',
+    ),
+  }
+}
+
+describe('released versions', { concurrency: 2, skip }, () => {
+  // A build blocks this process, so it must not happen while a cluster runs.
+  before(() => TESTED_RELEASES.map(programOf))
+
+  if (IS_RELEASE)
+    test('replaces members of the first release beside Serf agents, with `advertise` set', async (t) => {
+      const released = programOf('0.1.0')
+      const network = new VirtualNetwork(t)
+      const machines = Array.from({ length: 5 }, () => network.addRouted())
+      const [first, second, third, fourth, fifth] = machines
+      const started: SerfAgent[] = []
+      const start = async (program: Program, machine: Machine, ...flags: string[]) => {
+        const agent = await SerfAgent.run(t, {
+          program,
+          name: nameOf(machine),
+          namespace: machine.namespace,
+          flags,
+        })
+        started.push(agent)
+        return agent
+      }
+      // Beside released members, Serf agents that are bound to all addresses always report a name
+      // conflict with themselves.
+      const seed = `-join=${first.ip}`
+      const pool = [
+        await start('serf', first, `-bind=${first.ip}`),
+        await start('serf', second, `-bind=${second.ip}`, seed),
+      ]
+      for (const machine of [third, fourth, fifth]) pool.push(await start(released, machine, seed))
+      const settled = () => allAlive(pool)
+      await settled()
+
+      const killed = 3
+      for (const number of [2, killed, 4]) {
+        await (number === killed ? pool[number].kill() : pool[number].interrupt())
+        pool[number] = await start('folkmoot', machines[number], seed, `-advertise=${machines[number].ip}`)
+        await settled()
+        await sleep(SPREAD_MS)
+      }
+      await pool[2].interrupt()
+      pool[2] = await start('folkmoot', third, seed)
+      await settled()
+      await sleep(SPREAD_MS)
+
+      for (const agent of started) {
+        assert.deepEqual(agent.conflicts, [], agent.name)
+        assert.deepEqual(
+          (await agent.failures()).filter((name) => name !== nameOf(machines[killed])),
+          [],
+          agent.name,
+        )
+      }
+      for (const agent of pool) assert.ok(agent.isRunning, agent.name)
+    })
+
+  test('replaces released members with default settings', async (t) => {
+    const network = new VirtualNetwork(t)
+    const releases = [...TESTED_RELEASES, PREVIOUS_RELEASE] as const
+    const machines = releases.map(() => network.addRouted())
+    const started: SerfAgent[] = []
+    const start = async (program: Program, number: number, seed?: Machine) => {
+      const agent = await SerfAgent.run(t, {
+        program,
+        name: `m${number}`,
+        namespace: machines[number].namespace,
+        flags: seed === undefined ? [] : [`-join=${seed.ip}`],
+      })
+      started.push(agent)
+      return agent
+    }
+    const pool: SerfAgent[] = []
+    for (const [number, release] of releases.entries())
+      pool.push(await start(programOf(release), number, number === 0 ? undefined : machines[0]))
+    await allAlive(pool)
+    for (const number of pool.keys()) {
+      await pool[number].interrupt()
+      pool[number] = await start('folkmoot', number, machines[(number + 1) % pool.length])
+      await allAlive(pool)
+      await sleep(SPREAD_MS)
+    }
+    for (const agent of started)
+      assert.deepEqual([agent.conflicts, await agent.failures()], [[], []], agent.name)
+    for (const agent of pool) assert.ok(agent.isRunning, agent.name)
+  })
+
+  test('delivers the same events to all versions and to Serf', async (t) => {
+    const network = new VirtualNetwork(t)
+    // Two members of each version, so that one can be killed.
+    const versions: Program[] = [...TESTED_RELEASES.map(programOf), 'folkmoot']
+    const programs: Program[] = ['serf', ...versions.flatMap((program) => [program, program])]
+    const machines = programs.map(() => network.addRouted())
+    const pool: SerfAgent[] = []
+    for (const [number, program] of programs.entries()) {
+      const [{ namespace }, seed] = [machines[number], machines[0]]
+      const flags = [`-bind=${machines[number].ip}`, ...(number === 0 ? [] : [`-join=${seed.ip}`])]
+      pool.push(await SerfAgent.run(t, { program, name: `m${number}`, namespace, flags }))
+    }
+    await allAlive(pool)
+
+    for (const [number, sender] of pool.entries()) {
+      await sender.setTag('said', `by m${number}`)
+      await sender.event(`event-${number}`, '', { coalesce: false })
+      for (const agent of pool) {
+        const hears = async () => {
+          const member = await agent.member(sender.name)
+          return member?.tags.said === `by m${number}` && agent.output.includes(`event-${number}`)
+        }
+        // What gossip has not brought to an older member comes with a push/pull, every 30 s.
+        await eventually(`${agent.name} hears of ${sender.name}`, hears, { within: 90_000 })
+      }
+    }
+    // One of each version dies.
+    const killed = pool.filter((_, number) => number % 2 === 1)
+    const others = pool.filter((agent) => !killed.includes(agent))
+    await Promise.all(killed.map((agent) => agent.kill()))
+    const dead = killed.map(({ name }) => name).sort()
+    for (const agent of others) for (const name of dead) await agent.sees(name, 'failed', 60_000)
+    for (const agent of others) {
+      // Version 0.1.0 logs an event only after it has coalesced it.
+      await eventually(
+        `${agent.name} logs the failures`,
+        async () => (await agent.failures()).length >= dead.length,
+      )
+      assert.deepEqual([agent.conflicts, (await agent.failures()).sort()], [[], dead], agent.name)
+      assert.ok(agent.isRunning, agent.name)
+    }
+  })
+
+  test('sends acks over TCP that released versions accept', async (t) => {
+    const network = new VirtualNetwork(t)
+    const [seed, ...machines] = Array.from({ length: TESTED_RELEASES.length + 1 }, () => network.add())
+    network.drop({ protocol: 'udp' })
+    const start = (name: string, program: Program, { ip, namespace }: Machine, ...flags: string[]) =>
+      SerfAgent.run(t, { program, name, namespace, flags: [`-bind=${ip}`, ...flags] })
+    await start('new', 'folkmoot', seed)
+    for (const [i, release] of TESTED_RELEASES.entries()) {
+      const agent = await start(release, programOf(release), machines[i], `-retry-join=${seed.ip}`)
+      await eventually(`${release} gets the ack`, () => /new \(\S+\) answers over TCP/.test(agent.output))
+    }
+  })
+})

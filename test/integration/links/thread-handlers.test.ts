@@ -1,0 +1,121 @@
+/** `handle()` for topics: handlers of messages and requests in worker threads. */
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { InvalidArgument, RequestFailed } from 'folkmoot'
+import { eventually } from '../../support/eventually.ts'
+import { folderOf } from '../../support/local.ts'
+import { localPair, PATIENT } from './members.ts'
+
+const module = new URL('./thread-handlers.js', import.meta.url)
+
+async function causeOf(request: Promise<unknown>): Promise<unknown[]> {
+  const error = await request.catch((error: unknown) => error)
+  assert.ok(error instanceof RequestFailed)
+  return [error.reason, error.cause?.code ?? error.cause?.message]
+}
+
+test('responds to a request from a thread, until the handler is stopped', async (t) => {
+  const [one, two] = await localPair(t)
+  const handle = two.handle('message', 'who', { module, export: 'describe' })
+  await handle.ready
+  assert.deepEqual((await one.request('two', 'who', 'hello', PATIENT)).json(), {
+    type: 'message',
+    topic: 'who',
+    source: 'one',
+    process: one.processId,
+    headers: {},
+    isRequest: true,
+    text: 'hello',
+    bufferBytes: 5,
+    isMainThread: false,
+  })
+  await handle.stop()
+  await assert.rejects(one.request('two', 'who', '', PATIENT), { reason: 'no-subscriber' })
+})
+
+test('passes a failure to the caller of a request, and reports each failure once', async (t) => {
+  const [one, two] = await localPair(t)
+  two.handle('message', 'fail', { module, export: 'fail' })
+  two.handle('message', 'hang', { module, export: 'hang', timeout: 50 })
+  const reported: string[] = []
+  two.on('handler-failed', ({ name }) => reported.push(name))
+  assert.deepEqual(await causeOf(one.request('two', 'hang', '', PATIENT)), ['threw', 'ERR_HANDLER_TIMEOUT'])
+  assert.deepEqual(await causeOf(one.request('two', 'fail', '', PATIENT)), ['threw', 'the handler is broken'])
+  const failed = once(two, 'handler-failed')
+  await one.publish('fail')
+  const [{ kind, name, reason, error }] = await failed
+  assert.deepEqual([kind, name, reason, error.message], ['message', 'fail', 'threw', 'the handler is broken'])
+  assert.deepEqual(reported, ['hang', 'fail', 'fail'])
+})
+
+test('rejects running and queued requests when the handler is stopped', async (t) => {
+  const [one, two] = await localPair(t)
+  const handle = two.handle('message', 'hang', { module, export: 'hang', timeout: PATIENT.timeout })
+  const causes = Promise.all([1, 2].map(() => causeOf(one.request('two', 'hang', '', PATIENT))))
+  // This message reaches all handlers of the topic, after the two requests.
+  const received = new Promise((resolve) => two.subscribe('hang', resolve))
+  await one.publish('hang', '', { name: 'two' })
+  await received
+  await handle.stop()
+  assert.deepEqual(await causes, Array(2).fill(['threw', 'ERR_HANDLER_CUT']))
+})
+
+test('refuses a queued request before its timeout, and rejects the others when it is stopped', async (t) => {
+  const [one, two] = await localPair(t)
+  const handle = two.handle('message', 'hang', { module, export: 'hang', timeout: PATIENT.timeout })
+  const causes = Promise.all([1, 2].map(() => causeOf(one.request('two', 'hang', '', PATIENT))))
+  await eventually('the requests have arrived', () =>
+    two.links().some(({ direction, pending }) => direction === 'inbound' && pending === 2),
+  )
+  // On a busy machine, the refusal can arrive after the timeout.
+  await eventually('a refusal', async () => {
+    const error = await one.request('two', 'hang', '', { timeout: 500 }).catch((error) => error)
+    return error.reason === 'full' && !error.mayHaveRun
+  })
+  await handle.stop()
+  assert.deepEqual(await causes, Array(2).fill(['threw', 'ERR_HANDLER_CUT']))
+})
+
+test('drains queued messages in order, and skips a request whose caller has given up', async (t) => {
+  const [one, two] = await localPair(t)
+  const file = join(folderOf(t), 'lines')
+  const gate = `${file}.open`
+  two.handle('message', 'append', { module, export: 'append', timeout: PATIENT.timeout })
+  two.subscribe('sync', () => undefined)
+  const line = (text: string) => JSON.stringify([file, gate, text])
+  const controller = new AbortController()
+  await one.publish('append', line('first'))
+  const abandoned = one.request('two', 'append', line('abandoned'), { ...PATIENT, signal: controller.signal })
+  await one.publish('append', line('second'))
+  await eventually('the request has arrived', () => two.links().some(({ pending }) => pending === 1))
+  controller.abort()
+  await assert.rejects(abandoned, { name: 'AbortError' })
+  // The cancellation travels before this request.
+  await one.request('two', 'sync', '', PATIENT)
+  const drained = two.drain({ deadline: PATIENT.timeout, until: () => writeFileSync(gate, '') })
+  assert.equal((await drained).how, 'done')
+  assert.equal(readFileSync(file, 'utf8'), 'first\nsecond\n')
+})
+
+test('queues the messages of several senders without dropping any', async (t) => {
+  const [one, two] = await localPair(t)
+  const reasons = new Set<string>()
+  let received = 0
+  two.on('handler-failed', ({ reason }) => reasons.add(reason))
+  two.handle('message', 'hang', { module, export: 'hang', timeout: PATIENT.timeout })
+  two.subscribe('hang', () => received++)
+  for (let i = 0; i < 600; i++)
+    for (const sender of [one, two]) await sender.publish('hang', '', { name: 'two' })
+  await eventually('all messages', () => received === 1_200)
+  assert.deepEqual([...reasons], [])
+})
+
+test('rejects an invalid topic and a second handler of a topic', async (t) => {
+  const [one] = await localPair(t)
+  assert.throws(() => one.handle('message', '', { module }), InvalidArgument)
+  one.handle('message', 'topic', { module })
+  assert.throws(() => one.handle('message', 'topic', { module }), InvalidArgument)
+})

@@ -1,0 +1,89 @@
+/** `fence()` in the transactions of other libraries, with the lines of the guide. */
+import assert from 'node:assert/strict'
+import { before, describe, test } from 'node:test'
+import type { PostgresTerm } from 'folkmoot/postgres'
+import { warningWith } from '../../../support/process-warnings.ts'
+import { PostgresServer, sql, WITHOUT_POSTGRES } from '../../../support/servers/postgres-server.ts'
+import type { Scope } from '../../../support/servers/programs.ts'
+import { suiteScope } from '../../../support/suite-scope.ts'
+import { rowsOf, textOf } from '../../docs/pages.ts'
+import { MIGRATION } from './migration.ts'
+import { campaign, EXPIRE, INVALID, LONG, OVER, open } from './stores.ts'
+
+/** Each connects, and names the function that runs a statement in the guide's transaction. */
+const LIBRARIES: Record<string, (t: Scope, url: string) => Promise<[db: unknown, run: string]>> = {
+  async TypeORM(t, url) {
+    const { DataSource } = await import('typeorm')
+    const db = await new DataSource({ type: 'postgres', url }).initialize()
+    t.after(() => db.destroy())
+    return [db, 'manager.query']
+  },
+  async 'pg-promise'(t, url) {
+    const db = (await import('pg-promise')).default()(url)
+    t.after(() => db.$pool.end())
+    return [db, 'task.none']
+  },
+  async Knex(t, url) {
+    const db = (await import('knex')).default({ client: 'pg', connection: url })
+    t.after(() => db.destroy())
+    return [db, 'trx.raw']
+  },
+}
+
+/** The guide also has these, which the project does not depend on. */
+const NOT_INSTALLED = ['Drizzle', 'postgres.js']
+
+const lines = rowsOf(textOf('docs/guide/leader-election.md')).filter(
+  ([library, , call]) => call?.includes('fence(') && !NOT_INSTALLED.includes(library),
+)
+
+describe('fence()', { skip: WITHOUT_POSTGRES }, () => {
+  const scope = suiteScope()
+  let server: PostgresServer
+  before(async () => {
+    assert.deepEqual(
+      lines.map(([library]) => library),
+      Object.keys(LIBRARIES),
+    )
+    server = await PostgresServer.start(scope)
+  })
+  const fresh = async () => server.url(await server.database())
+
+  for (const [library, transaction, call] of lines)
+    test(`with ${library} commits during the term, and not after it`, async (t) => {
+      const url = await fresh()
+      await sql(url, 'CREATE TABLE reports (id serial)')
+      const [db, run] = await LIBRARIES[library](t, url)
+      const body = `await ${run}('INSERT INTO reports DEFAULT VALUES'); ${call}`
+      const code = `return ${transaction.replace('…', body).replaceAll('`', '')}`
+      const commit = ({ fence }: PostgresTerm) => new Function('db', 'fence', code)(db, fence)
+      const name = `it's ? $1 :a \\ 한`
+      const term = await campaign(open(t, url).store, LONG, name)(0)
+      await commit(term)
+      await sql(url, EXPIRE)
+      await campaign(open(t, url).store, LONG, name)(0)
+      await assert.rejects(commit(term), OVER)
+      assert.deepEqual(await sql(url, 'SELECT id FROM reports'), [{ id: 1 }])
+    })
+
+  test('rejects results of an unknown shape, and the term goes on', async (t) => {
+    const { store, begin } = open(t, await fresh())
+    const term = await campaign(store, LONG)(0)
+    const client = await begin()
+    const shapes = [() => undefined, () => 1, () => [], () => ({ rows: [] }), (rows: unknown) => [rows, 1]]
+    for (const shape of shapes) {
+      const query = async (text: string, values?: unknown[]) => shape((await client.query(text, values)).rows)
+      await assert.rejects(term.fence({ query }), INVALID)
+    }
+    await term.fence(client)
+  })
+
+  test('on a connection to another database causes a warning', async (t) => {
+    const other = await fresh()
+    await sql(other, MIGRATION)
+    const client = await open(t, other).begin()
+    const { store } = open(t, await fresh(), {}, { logger: undefined })
+    store.lead('job', ({ fence }) => fence(client), LONG).catch(() => undefined)
+    await warningWith('"job"', 'keep ending early')
+  })
+})

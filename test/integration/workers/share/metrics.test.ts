@@ -1,0 +1,51 @@
+/** The metrics of several `node:cluster` workers, as prom-client's `AggregatorRegistry` combines them. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Cluster } from 'folkmoot'
+import { registerMetrics } from 'folkmoot/metrics/prometheus'
+import { AggregatorRegistry, Registry } from 'prom-client'
+import { eventually } from '../../../support/eventually.ts'
+import { addressOf, folderOf } from '../../../support/local.ts'
+import { startLocal } from './local-members.ts'
+
+/** Does what the primary does with the responses of its workers. Returns the value of a sample. */
+async function aggregate(workers: readonly Cluster[]): Promise<(sample: string) => number> {
+  const responses = await Promise.all(
+    workers.map(async (cluster) => {
+      const registry = new Registry()
+      await registerMetrics(cluster, registry)
+      return registry.getMetricsAsJSON()
+    }),
+  )
+  const text = await AggregatorRegistry.aggregate(responses).metrics()
+  return (sample) => Number(new RegExp(`^${sample}.*\\} (\\S+)$`, 'm').exec(text)?.[1])
+}
+
+const ALIVE = 'folkmoot_members_by_status\\{.*"alive"'
+
+test('counts a shared member once', async (t) => {
+  const share = folderOf(t, 'share-')
+  const workers: Cluster[] = []
+  for (let i = 0; i < 4; i++) workers.push(await startLocal(t, { share, nodeName: 'host' }))
+  for (const worker of workers) await worker.userEvent('started')
+  const valueIn = await aggregate(workers)
+  assert.deepEqual([valueIn(ALIVE), valueIn('serf_events_total\\{')], [1, 4])
+})
+
+test('adds up the work of separate members, but not their views of the cluster', async (t) => {
+  const [one, two, isolated] = await Promise.all(
+    ['one', 'two', 'isolated'].map((nodeName) => startLocal(t, { nodeName })),
+  )
+  await two.join([addressOf(one)])
+  await one.userEvent('started')
+  await eventually('both have the event', async () => (await two.stats()).serf.event_time === 2)
+  for (const cluster of [one, two])
+    cluster.query('open', '', { nodes: ['nobody'], timeout: 60_000 }).finished.catch(() => undefined)
+  await eventually(
+    'both queries are open',
+    async () => (await aggregate([one, two]))('folkmoot_open_queries\\{') === 2,
+  )
+  const valueIn = await aggregate([one, two, isolated])
+  const samples = [ALIVE, 'folkmoot_event_time\\{', 'folkmoot_connection\\{', 'serf_events_total\\{']
+  assert.deepEqual(samples.map(valueIn), [2, 2, 0, 2])
+})

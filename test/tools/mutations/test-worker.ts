@@ -1,0 +1,67 @@
+/** The thread that loads test files once, and runs single tests on request. See `TestThread`. */
+import { register } from 'node:module'
+import { setImmediate } from 'node:timers/promises'
+import { pathToFileURL } from 'node:url'
+import { type MessagePort, parentPort, workerData } from 'node:worker_threads'
+import { modulePath } from '../../support/checkout.ts'
+import { collected, runBody } from './collector.ts'
+import type { HookData } from './hooks.ts'
+import type { Outcome, Request, Setup, TestName } from './test-thread.ts'
+
+const MAX_MUTANTS = 2 ** 16
+
+const { files, replacement, switchName }: Setup = workerData
+const port = parentPort as MessagePort
+const urlOf = (source: string): string => pathToFileURL(modulePath(source)).href
+
+let active: number | undefined
+/** Indexed by mutant: a Set would dominate the time of hot paths. */
+const isAffected = new Uint8Array(MAX_MUTANTS)
+Reflect.set(globalThis, switchName, (mutant: number, right: unknown, wrong: unknown): unknown => {
+  if (Object.is(right, wrong)) return right
+  isAffected[mutant] = 1
+  return mutant === active ? wrong : right
+})
+
+function* affected(): Generator<number> {
+  for (let at = isAffected.indexOf(1); at >= 0; at = isAffected.indexOf(1, at + 1)) yield at
+}
+
+const data: HookData = { replacement, collector: urlOf('test/tools/mutations/collector.ts') }
+register(urlOf('test/tools/mutations/hooks.ts'), { data })
+
+const names: TestName[] = []
+for (const file of files) {
+  await import(urlOf(file))
+  for (const { name } of collected.slice(names.length)) names.push({ file, name })
+}
+
+let fail: (error: unknown) => void = () => {}
+process.on('uncaughtException', (error) => fail(error))
+process.on('beforeExit', () => fail('the test waits for a promise that never settles'))
+
+async function run({ test, mutant }: Request): Promise<Outcome> {
+  active = mutant
+  isAffected.fill(0)
+  try {
+    await new Promise((resolve, reject) => {
+      fail = reject
+      // One more turn of the event loop reports the rejections that the test left unhandled.
+      runBody(collected[test].body)
+        .finally(() => setImmediate())
+        .then(resolve, reject)
+    })
+    return { affected: mutant === undefined ? [...affected()] : [] }
+  } catch (error) {
+    return { affected: [], failure: String(error) }
+  }
+}
+
+port.on('message', async (request: Request) => {
+  // Without the port, the event loop empties if a test waits in vain.
+  port.unref()
+  const outcome = await run(request)
+  port.ref()
+  port.postMessage(outcome)
+})
+port.postMessage(names)

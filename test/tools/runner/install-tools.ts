@@ -1,0 +1,23 @@
+/**
+ * Installs and builds what the later stages share, so that no download runs beside a test or
+ * counts toward its timeout. Prints the directory of each line of Node.js as `LINE DIRECTORY`.
+ */
+import { dirname } from 'node:path'
+import {
+  bundlers,
+  consumer,
+  hosts,
+  NODE_LINES,
+  nodeBinary,
+  officialNode,
+} from '../../package/installations.ts'
+import { releasedFolder, TESTED_RELEASES } from '../../support/released.ts'
+import { IS_RELEASE } from '../../support/scale.ts'
+
+async function installNodes(): Promise<void> {
+  for (const line of NODE_LINES) console.log(line, dirname(await nodeBinary(line)))
+  await officialNode('26')
+}
+
+await Promise.all([installNodes(), hosts(), consumer(), IS_RELEASE && bundlers()])
+for (const release of TESTED_RELEASES) releasedFolder(release)
