@@ -105,7 +105,7 @@ for (const release of LINKED_RELEASES)
       )
     })
 
-    // `integration/docs/tables.test.ts` compares these pages with the source.
+    // `integration/docs/tables.quick.test.ts` compares these pages with the source.
     for (const page of ['cluster', 'options', 'errors', 'metrics'])
       test(`every name in the reference page "${page}" is kept`, () => {
         const path = join('docs', 'reference', `${page}.md`)
