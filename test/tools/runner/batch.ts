@@ -1,0 +1,135 @@
+/** A batch is one process with one or several test files. */
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import { existsSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join, posix } from 'node:path'
+import { run } from 'node:test'
+import { spec } from 'node:test/reporters'
+import { pathToFileURL } from 'node:url'
+import { modulePath } from '../../support/checkout.ts'
+import { IS_RELEASE } from '../../support/scale.ts'
+import { END_OF_FILE } from './cpu-meter.ts'
+import { FORM, type Result } from './results.ts'
+import { stageOf } from './stages.ts'
+
+const MAX_SIMULATOR_FILES_PER_BATCH = 6
+const MAX_ERROR_CHARS = 3_000
+
+export interface Batch {
+  name: string
+  /** The module of each file, by the file's name in the report. */
+  modules: Map<string, string>
+}
+
+export interface BatchOptions {
+  timeoutMs: number
+  /** Whether the name `folkmoot` leads to `lib/`, also in child processes. */
+  usesBundle: boolean
+  /** The titles of tests that may fail, with the reasons. */
+  outdated: ReadonlyMap<string, string>
+}
+
+/** Cheap files in virtual time share a process, because loading and optimizing the source costs more than most. */
+export function batchesOf(files: readonly string[]): Batch[] {
+  const batches = new Map<string, Map<string, string>>()
+  const counts = new Map<string, number>()
+  const batchNameOf = (file: string): string => {
+    if (IS_RELEASE && !file.startsWith('unit/')) return file
+    if (['full', 'release'].includes(stageOf(file))) return file
+    if (!file.startsWith('simulator/')) return /^unit\/[^/]+\//.exec(file)?.[0] ?? file
+    const folder = posix.dirname(file)
+    const count = (counts.get(folder) ?? 0) + 1
+    counts.set(folder, count)
+    return `${folder}/ (part ${Math.ceil(count / MAX_SIMULATOR_FILES_PER_BATCH)})`
+  }
+  for (const file of files) {
+    const name = batchNameOf(file)
+    batches.set(name, (batches.get(name) ?? new Map()).set(file, modulePath(`test/${file}`)))
+  }
+  return [...batches].map(([name, modules]) => ({ name, modules }))
+}
+
+/** Returns a module that imports each file, and the meter after it. */
+function writeEntry({ modules }: Batch, folder: string, cpuFile: string): string {
+  const quote = JSON.stringify
+  const meter = pathToFileURL(modulePath('test/tools/runner/cpu-meter.ts'))
+  const imports = [...modules].map(([file, module], index) => {
+    const lines = [
+      `import * as meter from ${quote(meter)}`,
+      `import ${quote(pathToFileURL(module))}`,
+      index === modules.size - 1
+        ? `meter.recordAtExit(${quote(file)}, ${quote(cpuFile)})`
+        : `meter.recordAfterTests(${quote(file)})`,
+    ]
+    writeFileSync(join(folder, `${index}.mjs`), lines.join('\n'))
+    return `import './${index}.mjs'\n`
+  })
+  const entry = join(folder, 'batch.mjs')
+  writeFileSync(entry, imports.join(''))
+  return entry
+}
+
+let lastStart: Promise<void> = Promise.resolve()
+
+/**
+ * Node.js 20 and 22 ignore the option `env` of `run()`. So the processes start one at a time, and this
+ * process has the variable until it has created the child.
+ */
+async function start(
+  entry: string,
+  signal: AbortSignal,
+  usesBundle: boolean,
+): Promise<ReturnType<typeof run>> {
+  const previousStart = lastStart
+  let onStarted = (): void => {}
+  lastStart = new Promise((resolve) => {
+    onStarted = resolve
+  })
+  await previousStart
+  const original = process.env.NODE_OPTIONS
+  if (usesBundle) process.env.NODE_OPTIONS = `${original ?? ''} --conditions=bundle`
+  subscribe('child_process', function restore() {
+    queueMicrotask(() => unsubscribe('child_process', restore))
+    if (original === undefined) delete process.env.NODE_OPTIONS
+    else process.env.NODE_OPTIONS = original
+    onStarted()
+  })
+  return run({ files: [entry], signal })
+}
+
+export async function runBatch(
+  batch: Batch,
+  options: BatchOptions,
+): Promise<{ result: Result; output: string }> {
+  const { name } = batch
+  const cpuSeconds = Object.fromEntries([...batch.modules.keys()].map((file) => [file, 0]))
+  const result: Result = { name, form: FORM, seconds: 0, cpuSeconds, passed: 0, failures: [], skips: [] }
+  const folder = mkdtempSync(join(tmpdir(), 'batch-'))
+  const cpuFile = join(folder, 'cpu.json')
+  const startedAt = performance.now()
+  // The option `timeout` limits files on Node.js 20, but only single tests on later versions.
+  const timeout = new AbortController()
+  const timer = setTimeout(
+    () => timeout.abort(new Error(`timeout of ${options.timeoutMs} ms`)),
+    options.timeoutMs,
+  )
+  const events = await start(writeEntry(batch, folder, cpuFile), timeout.signal, options.usesBundle)
+  events.on('test:pass', ({ details, skip, name: title }) => {
+    if (skip) result.skips.push(skip === true ? `no reason given in ${name}` : skip)
+    else if (details.type !== 'suite' && title !== END_OF_FILE) result.passed++
+  })
+  events.on('test:fail', ({ details, name: title }) => {
+    // A suite can also fail by itself, in a hook or while it defines its tests.
+    if (Reflect.get(details.error, 'failureType') === 'subtestsFailed') return
+    const outdated = options.outdated.get(title)
+    if (outdated !== undefined) return void result.skips.push(`"${title}" is outdated: ${outdated}`)
+    result.failures.push(title)
+    result.firstError ??= details.error.message.slice(0, MAX_ERROR_CHARS)
+  })
+  let output = ''
+  for await (const text of events.compose(new spec())) output += text
+  clearTimeout(timer)
+  result.seconds = (performance.now() - startedAt) / 1000
+  if (existsSync(cpuFile)) Object.assign(cpuSeconds, JSON.parse(readFileSync(cpuFile, 'utf8')))
+  return { result, output }
+}
