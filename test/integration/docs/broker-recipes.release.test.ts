@@ -14,7 +14,8 @@ import { startBystanders } from './examples/bystanders.ts'
 import { Program, writeRecipes } from './programs.ts'
 
 const folder = programFolder()
-const recipes = writeRecipes('recipes.md', folder)
+writeRecipes('recipes.md', folder)
+const recipes = writeRecipes('frameworks.md', folder)
 const unix = { skip: process.platform === 'win32' && 'the signals of Unix' }
 
 test('streams what a script publishes, and ends the streams at a drain', unix, async (t) => {
