@@ -39,46 +39,8 @@ const SUBJECTS = [
   ...['agent/', 'client/', 'dashboard/', 'consul/', 'etcd/', 'postgres/'],
 ]
 
-const outdated = (reason: string, titles: string[]) => titles.map((title) => [title, reason] as const)
-
 /** Titles of tests that expect a result which was wrong or is no longer supported, with the reason. */
-export const OUTDATED_TESTS = new Map<string, string>([
-  ['the table has every method, property and event of Cluster', 'It lacks requestOwner() and warmUp()'],
-  ['candidates beyond the first four query the prefix that these share', 'They poll their keys instead'],
-  ['keeps an iterator through a drain, and ends it at the shutdown', 'Unread messages make it undelivered'],
-  ['does not gossip the member list back to the cluster after a join', 'A newcomer sends its join to all'],
-  ...outdated('A cycle stands still for 4 s before its limit doubles', [
-    'finishes a cycle that leads through a request, before that times out',
-    'finishes 4 jobs of 40 parts whose cycle leads through a lock',
-    'finishes 4 jobs of 40 parts whose cycle leads through a lock, during a drain',
-    'finishes 120 jobs of a cycle whose handlers share a lock with the loop that feeds it',
-    'finishes 40 jobs of a cycle whose handlers share a lock with the loop that feeds it',
-    'finishes a cycle that needs more than half of its queues, before its handlers count as stuck',
-    'gives room to both members of a cycle, so that handlers of 200 ms work in parallel',
-    'gives room to both members of a cycle, so that handlers of 1003 ms work in parallel',
-    'gives room to both members of a cycle, so that handlers of 1085 ms work in parallel',
-    'gives room to both members of a cycle, so that handlers of 1126 ms work in parallel',
-  ]),
-  ...outdated('A cycle above the limit of a queue drops messages, and reports that', [
-    'finishes a cycle whose handlers publish through a queue of the application',
-    'finishes an overfull cycle that has a partition after 4000 ms, and reports any loss',
-    'finishes an overfull cycle that has a partition after 6000 ms, and reports any loss',
-    'finishes an overfull cycle that has a partition after 8000 ms, and reports any loss',
-    'loses nothing in a cycle that needs more than its queues, if the subscribers have memory',
-    'loses nothing if two stages form a cycle that needs more room than their queues have',
-    'uses the room that an overfull cycle gets back',
-  ]),
-  ...outdated('A queue grows after 4 s without progress, and a late drain hands it over', [
-    'drains one of two processes that replicate to each other, after both have paused for 8 s',
-    'drains the middle stage after the last one has paused for 20000 ms on "store"',
-    'gets its backpressure back after a pause that has looked like a cycle',
-    'gives jobs only the room of a trial while their subscriber takes 10 s to start',
-    'keeps the backpressure of a dispatcher whose result handler pauses for a whole drain',
-    'keeps the backpressure of a loop during a drain, long after a trial',
-    'keeps the backpressure of a process that sends jobs and collects results, through one pause',
-    'lets a subscriber drain after its pause has outlasted the drain of a long job',
-  ]),
-])
+export const OUTDATED_TESTS = new Map<string, string>()
 
 /** Returns the directory `dist` of the copy. */
 function copyRelease(): string {
