@@ -1,11 +1,20 @@
 /**
  * `node build.mjs [dist] [lib]` builds these directories, unless they are current.
- * `--full` builds in any case, and adds the type declarations to `lib/`.
+ * `--full` adds the type declarations to `lib/`, except during the checkout's own `npm ci`.
  * This file is JavaScript because Node.js 20 runs it before anything is compiled.
  */
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
 import { dirname, join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
@@ -63,10 +72,11 @@ function readRecord(target) {
 }
 
 /** Returns undefined if the target is current. */
-function reasonToBuild(target, inputs) {
+function reasonToBuild(target, inputs, isFull) {
   const record = readRecord(target)
   if (record === undefined || !existsSync(target)) return 'there is no complete build'
   if (record.inputs !== inputs) return 'the source has changed'
+  if (isFull && !record.isFull) return 'it has no type declarations'
   const changed = Object.keys(record.outputs).find((file) => stampOf(file) !== record.outputs[file])
   return changed && `${changed} was changed or deleted`
 }
@@ -112,18 +122,24 @@ function log(line) {
 
 async function update(target, isFull) {
   const inputs = hashInputs(target)
-  const reason = reasonToBuild(target, inputs)
-  if (!isFull && reason === undefined) return
-  log(isFull ? `Building ${target}/ in full.` : `Building ${target}/, because ${reason}.`)
+  const reason = reasonToBuild(target, inputs, isFull)
+  if (reason === undefined) return
+  log(`Building ${target}/, because ${reason}.`)
   const chunks = await compile(target, isFull)
   // Another command may have built the same meanwhile, and is using it.
-  if (!isFull && reasonToBuild(target, inputs) === undefined) return
+  if (reasonToBuild(target, inputs, isFull) === undefined) return
   await runUninterrupted(() => replaceOutput(target, chunks))
   if (target === 'lib' && !isFull) log('It has no type declarations: `npm run prepare` adds them.')
   // After an edit during the build, the output may match neither version of the source.
   if (hashInputs(target) !== inputs) return
   const outputs = Object.fromEntries(filesIn(target).map((file) => [file, stampOf(file)]))
-  writeFile(recordFileOf(target), JSON.stringify({ inputs, outputs }))
+  writeFile(recordFileOf(target), JSON.stringify({ inputs, outputs, isFull }))
+}
+
+/** The `npm ci` of a project that depends on a git URL also runs `prepare`, and needs the declarations. */
+function isOwnCleanInstall() {
+  const { npm_command: command, npm_config_local_prefix: project } = process.env
+  return command === 'ci' && project !== undefined && realpathSync(project) === import.meta.dirname
 }
 
 try {
@@ -134,7 +150,7 @@ try {
   if (positionals.length === 0 || !positionals.every((target) => Object.hasOwn(TARGETS, target)))
     throw new Error('Usage: node build.mjs [--full] [dist] [lib]')
   process.chdir(import.meta.dirname)
-  for (const target of positionals) await update(target, values.full)
+  for (const target of positionals) await update(target, values.full && !isOwnCleanInstall())
 } catch (error) {
   console.error(error.message)
   process.exit(1)

@@ -1,6 +1,6 @@
 /**
  * A fresh clone with the README's commands: install, start, test, and use the package in a folder
- * beside it. CI uses the newest Node.js, and a release every supported line.
+ * beside it. It uses the newest Node.js, and with `RELEASE=true` every supported line.
  */
 import assert from 'node:assert/strict'
 import { existsSync, mkdirSync, symlinkSync } from 'node:fs'
@@ -40,6 +40,7 @@ describe('a fresh clone', { concurrency: 2, skip }, () => {
 
       await inCheckout('npm ci --prefer-offline')
       assert.ok(existsSync(join(checkout, 'lib', 'index.js')), 'the package is built')
+      assert.ok(!existsSync(join(checkout, 'lib', 'index.d.ts')), 'the first start waits for no declarations')
       // The build writes the paths of tsconfig.json into package.json.
       assert.equal(await inCheckout('git status --porcelain'), '', 'the build changes no committed file')
       const [demo, tests] = await Promise.all([
@@ -52,6 +53,10 @@ describe('a fresh clone', { concurrency: 2, skip }, () => {
 
       if (version !== '26') return
       await inCheckout(blockUnder('First program', 'sh', 'README.md'))
+      assert.ok(
+        existsSync(join(folder, 'first/node_modules/folkmoot/lib/index.d.ts')),
+        'the tarball has types',
+      )
       const program = "console.log(typeof require('folkmoot').Cluster)"
       assert.equal(await run('node', ['--eval', program], { cwd: join(folder, 'first'), env }), 'function\n')
     })

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { cpSync, readFileSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -116,6 +116,7 @@ describe('installs from a git URL', { concurrency: 2, skip }, () => {
       const use =
         "console.log(typeof require('folkmoot').Cluster, typeof require('folkmoot/simulator').simulate)"
       assert.equal(await run('node', ['--eval', use], { cwd: folder, env }), 'function function\n')
+      assert.ok(existsSync(join(folder, 'node_modules', 'folkmoot', 'lib', 'index.d.ts')), 'it has its types')
       const command = join('node_modules', '.bin', 'folkmoot')
       assert.match(await run(command, ['version'], { cwd: folder, env }), /Agent Protocol/)
     })

@@ -43,8 +43,8 @@ test('the build', async (t) => {
   writeFileSync(join(folder, 'src', 'two.ts'), sourceOf('other'))
   const edit = (word: string) => writeFileSync(source, sourceOf(word))
   const built = () => readFileSync(output, 'utf8')
-  const build = (env: NodeJS.ProcessEnv = {}) =>
-    spawnSync(process.execPath, [join(folder, 'build.mjs'), 'lib'], { env, encoding: 'utf8' })
+  const build = (env: NodeJS.ProcessEnv = {}, ...flags: string[]) =>
+    spawnSync(process.execPath, [join(folder, 'build.mjs'), ...flags, 'lib'], { env, encoding: 'utf8' })
 
   await t.test('says that it builds, and makes programs executable', () => {
     edit('first')
@@ -64,6 +64,15 @@ test('the build', async (t) => {
     utimesSync(source, 1, 1)
     assert.match(build().stderr, /the source has changed/)
     assert.match(built(), /older/)
+  })
+
+  await t.test("adds the declarations once, for each `npm ci` but the checkout's own", () => {
+    const prepare = (project: string) =>
+      build({ npm_command: 'ci', npm_config_local_prefix: project }, '--full').stderr
+    assert.equal(prepare(folder), '')
+    assert.match(prepare(checkout), /because it has no type declarations/)
+    assert.equal(prepare(checkout), '')
+    assert.equal(build().stderr, '')
   })
 
   await t.test('removes the output of a deleted source', () => {
