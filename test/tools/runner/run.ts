@@ -26,6 +26,7 @@ import {
   STAGES,
   type Stage,
   selectFiles,
+  stageOf,
 } from './stages.ts'
 
 const MAX_CONCURRENT_FILES = Math.max(8, availableParallelism())
@@ -44,14 +45,14 @@ costly ones. A part selects files of the stage release with RELEASE=true, or if 
   --stage NAMES  some of ${STAGES.join(', ')}, separated by commas
   --shard I/N    divides the files into N shards, and runs shard I, such as 1/3
   --list         prints the selected files, and runs none
-  --build-lib    updates lib/ first, if the selected files may use it. npm test passes this flag
+  --prepare      first installs packages and updates lib/, if the files need that. npm test passes this flag
   --summary      prints the summary of all runs that have written to the file $TEST_RESULTS`)
 const { values, positionals: parts } = usage.parse({
   options: {
     stage: { type: 'string' },
     shard: { type: 'string', default: '1/1' },
     list: { type: 'boolean' },
-    'build-lib': { type: 'boolean' },
+    prepare: { type: 'boolean' },
     summary: { type: 'boolean' },
   },
   allowPositionals: true,
@@ -88,10 +89,15 @@ function shardOf<Item>(items: Iterable<Item>): Item[] {
   return [...items].filter((_, index) => index % shardCount === shard - 1)
 }
 
-function updateLibrary(files: readonly string[]): void {
-  if (!IS_CI && !isCompatibility && files.every(needsOnlyNode)) return
-  const { status } = spawnSync(process.execPath, [join(checkout, 'build.mjs'), 'lib'], { stdio: 'inherit' })
+function runScript(script: string, ...args: string[]): void {
+  const { status } = spawnSync(process.execPath, [join(checkout, script), ...args], { stdio: 'inherit' })
   if (status !== 0) process.exit(1)
+}
+
+function prepare(files: readonly string[]): void {
+  if (isCompatibility || files.some((file) => stageOf(file) !== 'quick'))
+    runScript('test/tools/packages/install.mjs')
+  if (IS_CI || isCompatibility || !files.every(needsOnlyNode)) runScript('build.mjs', 'lib')
 }
 
 /**
@@ -182,7 +188,7 @@ async function runSelected(): Promise<Result[]> {
   for (const signal of ['SIGINT', 'SIGHUP']) process.once(signal, () => process.exit(130))
   isolateTemporaryFiles()
   const files = shardOf(selectedFiles())
-  if (values['build-lib']) updateLibrary(files)
+  if (values.prepare) prepare(files)
   const batches = isCompatibility
     ? shardOf(previousTests(parts)).map(([name, module]) => ({ name, modules: new Map([[name, module]]) }))
     : batchesOf(files)
