@@ -35,27 +35,22 @@ jobs:
           node-version: ${{ matrix.node }}
           cache: npm
       - run: npm ci
-      - run: npm run check
       - run: npm start -- --for 10
       - run: npm test && npm test -- --stage slow
         env:
           # With CI=true, a test fails instead of being skipped if its program is missing.
           CI: 'false'
+      - run: npm run check:all
 
   # The other stages. They need Debian 12 for Serf, Consul and etcd, and privileges for network namespaces.
   stage:
-    name: ${{ matrix.stage }} ${{ matrix.shard }}
+    name: Debian, shard ${{ matrix.shard }}
     runs-on: ubuntu-latest
     timeout-minutes: 45
     strategy:
       fail-fast: false
       matrix:
-        include:
-          - { stage: simulator }
-          - { stage: package }
-          - { stage: processes, shard: 1/3 }
-          - { stage: processes, shard: 2/3 }
-          - { stage: processes, shard: 3/3 }
+        shard: [1/5, 2/5, 3/5, 4/5, 5/5]
     env:
       SHARD: ${{ matrix.shard }}
       XDG_CACHE_HOME: /var/cache
@@ -73,4 +68,4 @@ jobs:
         with:
           path: /var/cache/folkmoot
           key: tools-${{ hashFiles('test/support/released.ts', 'test/support/servers/*.sh', 'test/package/installations.ts', 'test/package/*/package-lock.json') }}
-      - run: bash .ci/run ${{ matrix.stage }}
+      - run: bash .ci/run --full pool

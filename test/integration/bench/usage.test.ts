@@ -87,12 +87,14 @@ test('simulate reports a kill, a lost host and a deploy for --members', (t) => {
   for (const { name } of results) assert.match(help, new RegExp(`^  ${name} +[A-Z]`, 'm'))
 })
 
-test('the jobs of the workflow run each file of the stage `processes` once', () => {
+test('the jobs of the workflow run each file of the stages `standard` and `full` once', () => {
   const list = (shard: string) =>
-    run('test', `--list --stage processes --shard ${shard}`).stdout.trim().split('\n')
+    run('test', `--list --stage standard,full --shard ${shard}`).stdout.trim().split('\n')
   const workflow = readFileSync(join(checkout, '.github', 'workflows', 'ci.yml'), 'utf8')
-  const shards = [...workflow.matchAll(/stage: processes, shard: (\S+)/g)].map(([, shard]) => list(shard))
+  assert.match(workflow, /\.ci\/run --full pool$/m)
+  const shards = (/shard: \[(.*)\]/.exec(workflow)?.[1] ?? '').split(', ').map(list)
   const all = list('1/1')
   assert.deepEqual(shards.flat().sort(), all.sort())
-  for (const { length } of shards) assert.ok(Math.abs(length - all.length / 3) < 1, `${length} files`)
+  for (const { length } of shards)
+    assert.ok(Math.abs(length - all.length / shards.length) < 1, `${length} files`)
 })
