@@ -8,6 +8,7 @@ import { type KeyResult, unprinted } from './keys.ts'
  * that was sent may have taken effect.
  */
 export class AgentUnavailable extends FolkmootError {
+  static override readonly name: string = 'AgentUnavailable'
   /** The address of the agent, as it was given. */
   readonly address: string
 
@@ -42,6 +43,7 @@ const CODES: readonly (readonly [reason: RegExp, code: string])[] = [
  * ERR_EVENT_TOO_LARGE, or otherwise ERR_AGENT_REFUSED.
  */
 export class AgentRefused extends FolkmootError {
+  static override readonly name: string = 'AgentRefused'
   declare readonly code: string
   /** The reason, in the words of the agent. */
   readonly detail: string
@@ -59,6 +61,8 @@ export class AgentRefused extends FolkmootError {
  * progress may or may not have taken effect.
  */
 export class ClientClosed extends FolkmootError {
+  static override readonly name: string = 'ClientClosed'
+
   constructor(call: string) {
     super('ERR_CLIENT_CLOSED', `${call}: the client was closed`)
   }
@@ -72,6 +76,7 @@ export type AgentKeyResult = Omit<KeyResult, 'primaryKeys' | 'silent'>
  * members that confirmed it have done it.
  */
 export class KeysUnconfirmed extends FolkmootError {
+  static override readonly name: string = 'KeysUnconfirmed'
   readonly operation: 'install' | 'use' | 'remove' | 'list'
   declare readonly result: AgentKeyResult
 

@@ -1,6 +1,7 @@
 /**
  * The errors that an application can catch. Each has a stable `code`. They cross threads as plain
- * objects and are rebuilt from their code, since structured clone keeps neither class nor code.
+ * objects and are rebuilt from their name, since structured clone keeps neither class nor code.
+ * Each class declares that name, because a minifier renames it differently in each thread's bundle.
  */
 
 import { inspect } from 'node:util'
@@ -14,6 +15,7 @@ const BRAND = Symbol.for('folkmoot.error')
  * copies.
  */
 export class FolkmootError extends Error {
+  static override readonly name: string = 'FolkmootError'
   readonly code: string
 
   constructor(code: string, message: string, options?: ErrorOptions) {
@@ -29,6 +31,8 @@ export class FolkmootError extends Error {
   static override [Symbol.hasInstance](error: unknown): boolean {
     // biome-ignore-start lint/complexity/noThisInStatic: `this` is the class that was asked about, which may be any below this one
     if (Function.prototype[Symbol.hasInstance].call(this, error)) return true
+    // Names only count across copies: a minifier can give two subclasses of an application the same name.
+    if (Function.prototype[Symbol.hasInstance].call(FolkmootError, error)) return false
     return isFolkmootError(error) && (this === FolkmootError || this.name === error.name)
     // biome-ignore-end lint/complexity/noThisInStatic: as above
   }
@@ -41,6 +45,7 @@ export function isFolkmootError(error: unknown): error is FolkmootError {
 
 /** An option has an invalid value. Nothing was started. */
 export class InvalidOption extends FolkmootError {
+  static override readonly name: string = 'InvalidOption'
   readonly option: string
   readonly value: unknown
   /** The values that are valid. */
@@ -56,6 +61,8 @@ export class InvalidOption extends FolkmootError {
 
 /** An argument of a call is invalid. The call did nothing. */
 export class InvalidArgument extends FolkmootError {
+  static override readonly name: string = 'InvalidArgument'
+
   constructor(message: string) {
     super('ERR_INVALID_ARGUMENT', message)
   }
@@ -63,6 +70,7 @@ export class InvalidArgument extends FolkmootError {
 
 /** The sockets could not be bound. Nothing was started and nothing is left open. */
 export class BindFailed extends FolkmootError {
+  static override readonly name: string = 'BindFailed'
   readonly address: string
 
   constructor(address: string, cause: unknown) {
@@ -88,6 +96,7 @@ function hintOf(cause: unknown): string {
 
 /** An actor crashed during the call, which may or may not have taken effect. */
 export class ActorExited extends FolkmootError {
+  static override readonly name: string = 'ActorExited'
   readonly actor: ActorName
 
   /** `hint`: the likely cause, where the cause itself does not name it. */
@@ -103,6 +112,8 @@ export class ActorExited extends FolkmootError {
  * may not have taken effect.
  */
 export class ClusterClosed extends FolkmootError {
+  static override readonly name: string = 'ClusterClosed'
+
   constructor(call: string) {
     super('ERR_CLUSTER_CLOSED', `${call}: the cluster was shut down`)
   }
@@ -110,6 +121,8 @@ export class ClusterClosed extends FolkmootError {
 
 /** This member has left the cluster or is leaving it. The call did nothing. */
 export class ClusterLeft extends FolkmootError {
+  static override readonly name: string = 'ClusterLeft'
+
   constructor(call: string) {
     super('ERR_CLUSTER_LEFT', `${call}: this member has left the cluster`)
   }
@@ -125,6 +138,7 @@ const PACKET_HINT = ', which follows from udpBufferSize'
 
 /** The base of the errors about a size limit. */
 export abstract class TooLarge extends FolkmootError {
+  static override readonly name: string = 'TooLarge'
   /** The size in bytes, or in UTF-16 units for a string that was rejected before it was encoded. */
   readonly bytes: number
   /** The limit in bytes. */
@@ -139,6 +153,7 @@ export abstract class TooLarge extends FolkmootError {
 
 /** A user event is too long for its limit or for a packet. It was not sent. */
 export class EventTooLarge extends TooLarge {
+  static override readonly name: string = 'EventTooLarge'
   readonly where: SizeLimit
 
   constructor(bytes: number, limit: number, where: SizeLimit = 'before encoding') {
@@ -155,6 +170,7 @@ export class EventTooLarge extends TooLarge {
 
 /** Too many `userEvent()` calls are queued. The event was not sent. */
 export class EventQueueFull extends FolkmootError {
+  static override readonly name: string = 'EventQueueFull'
   /** The calls that wait, and the bytes of their names and payloads. */
   readonly calls: number
   readonly bytes: number
@@ -171,6 +187,8 @@ export class EventQueueFull extends FolkmootError {
 
 /** An encoded query is too long for its limit or for a packet. It was not sent. */
 export class QueryTooLarge extends TooLarge {
+  static override readonly name: string = 'QueryTooLarge'
+
   constructor(bytes: number, limit: number, where: SizeLimit = 'after encoding') {
     const hint = where === 'in a packet' ? ` ${where}${PACKET_HINT}` : ''
     super(
@@ -187,6 +205,8 @@ export class QueryTooLarge extends TooLarge {
  * be fragmented, and lost with any fragment. `limit` excludes label, encryption and checksum.
  */
 export class PacketTooLarge extends TooLarge {
+  static override readonly name: string = 'PacketTooLarge'
+
   constructor(bytes: number, limit: number) {
     super(
       'ERR_PACKET_TOO_LARGE',
@@ -199,6 +219,8 @@ export class PacketTooLarge extends TooLarge {
 
 /** An encoded query response exceeds its limit, and was not sent. You can send a smaller one. */
 export class ResponseTooLarge extends TooLarge {
+  static override readonly name: string = 'ResponseTooLarge'
+
   constructor(bytes: number, limit: number) {
     super(
       'ERR_RESPONSE_TOO_LARGE',
@@ -211,6 +233,8 @@ export class ResponseTooLarge extends TooLarge {
 
 /** A query response was sent directly, but is too large to relay. */
 export class RelayTooLarge extends TooLarge {
+  static override readonly name: string = 'RelayTooLarge'
+
   constructor(bytes: number, limit: number) {
     super(
       'ERR_RELAY_TOO_LARGE',
@@ -223,6 +247,8 @@ export class RelayTooLarge extends TooLarge {
 
 /** A response to this query was already sent. */
 export class QueryAnswered extends FolkmootError {
+  static override readonly name: string = 'QueryAnswered'
+
   constructor() {
     super('ERR_QUERY_ANSWERED', 'respond: a response was already sent')
   }
@@ -230,6 +256,8 @@ export class QueryAnswered extends FolkmootError {
 
 /** The query's deadline has passed. The response was not sent. */
 export class QueryExpired extends FolkmootError {
+  static override readonly name: string = 'QueryExpired'
+
   constructor() {
     super('ERR_QUERY_EXPIRED', 'respond: the deadline of the query has passed')
   }
@@ -237,6 +265,8 @@ export class QueryExpired extends FolkmootError {
 
 /** The query does not name its sender, and `requireNodeNames` is set. No response was sent. */
 export class OriginUnnamed extends FolkmootError {
+  static override readonly name: string = 'OriginUnnamed'
+
   constructor() {
     super('ERR_ORIGIN_UNNAMED', 'respond: the query does not name its sender, and requireNodeNames is set')
   }
@@ -244,6 +274,7 @@ export class OriginUnnamed extends FolkmootError {
 
 /** Too many queries are in flight. This one was not sent. */
 export class TooManyQueries extends FolkmootError {
+  static override readonly name: string = 'TooManyQueries'
   readonly limit: number
 
   constructor(limit: number) {
@@ -254,6 +285,8 @@ export class TooManyQueries extends FolkmootError {
 
 /** The protocol version of this member does not support the call. The call did nothing. */
 export class FeatureNotSupported extends FolkmootError {
+  static override readonly name: string = 'FeatureNotSupported'
+
   constructor(message: string) {
     super('ERR_FEATURE_NOT_SUPPORTED', message)
   }
@@ -261,6 +294,8 @@ export class FeatureNotSupported extends FolkmootError {
 
 /** The encoded tags are too long. The old tags stay. */
 export class TagsTooLarge extends TooLarge {
+  static override readonly name: string = 'TagsTooLarge'
+
   constructor(bytes: number, limit: number) {
     super(
       'ERR_TAGS_TOO_LARGE',
@@ -273,6 +308,7 @@ export class TagsTooLarge extends TooLarge {
 
 /** There is no member of this name, in any status. Nothing was sent. */
 export class UnknownMember extends FolkmootError {
+  static override readonly name: string = 'UnknownMember'
   readonly member: string
 
   constructor(member: string) {
@@ -283,6 +319,7 @@ export class UnknownMember extends FolkmootError {
 
 /** Too many prunes are waiting. This one was not sent. */
 export class TooManyPrunes extends FolkmootError {
+  static override readonly name: string = 'TooManyPrunes'
   readonly limit: number
 
   constructor(limit: number) {
@@ -293,6 +330,8 @@ export class TooManyPrunes extends FolkmootError {
 
 /** A broadcast timed out. The change has taken effect locally, and is still propagating. */
 export class BroadcastTimeout extends FolkmootError {
+  static override readonly name: string = 'BroadcastTimeout'
+
   constructor(what: string) {
     super('ERR_BROADCAST_TIMEOUT', `the broadcast of ${what} timed out`)
   }
@@ -300,6 +339,7 @@ export class BroadcastTimeout extends FolkmootError {
 
 /** A ping timed out. This does not make the member a suspect. */
 export class NoResponse extends FolkmootError {
+  static override readonly name: string = 'NoResponse'
   readonly member: string
 
   constructor(member: string, reason: string) {
@@ -310,6 +350,8 @@ export class NoResponse extends FolkmootError {
 
 /** The `coordinates` option is false. */
 export class CoordinatesDisabled extends FolkmootError {
+  static override readonly name: string = 'CoordinatesDisabled'
+
   constructor(call: string) {
     super('ERR_COORDINATES_DISABLED', `${call}: coordinates are disabled`)
   }
@@ -323,6 +365,7 @@ export type KeptFile = 'snapshot' | 'tags' | 'keyring'
  * file is unchanged.
  */
 export class FileUnreadable extends FolkmootError {
+  static override readonly name: string = 'FileUnreadable'
   readonly file: KeptFile
   readonly path: string
 
@@ -338,6 +381,7 @@ export class FileUnreadable extends FolkmootError {
  * that it keeps.
  */
 export class FileUnwritable extends FolkmootError {
+  static override readonly name: string = 'FileUnwritable'
   readonly file: KeptFile
   readonly path: string
 
@@ -362,6 +406,7 @@ export type ActorName = 'detector' | 'gossip' | 'dispatch'
  * has ended. The member continues.
  */
 export class SubscriptionOverflow extends FolkmootError {
+  static override readonly name: string = 'SubscriptionOverflow'
   /** Events or messages lost since the last one that was read. */
   readonly count: number
 
@@ -376,6 +421,7 @@ export class SubscriptionOverflow extends FolkmootError {
 
 /** A handler timed out, and its thread was terminated. Its side effects so far remain. */
 export class HandlerTimeout extends FolkmootError {
+  static override readonly name: string = 'HandlerTimeout'
   /** The timeout in milliseconds. */
   readonly timeout: number
 
@@ -387,6 +433,7 @@ export class HandlerTimeout extends FolkmootError {
 
 /** Too many calls of a handler are waiting. This one was not made. */
 export class HandlerQueueFull extends FolkmootError {
+  static override readonly name: string = 'HandlerQueueFull'
   readonly limit: number
 
   constructor(limit: number) {
@@ -397,6 +444,8 @@ export class HandlerQueueFull extends FolkmootError {
 
 /** The member stopped gracefully before the handler finished or was called. */
 export class HandlerCut extends FolkmootError {
+  static override readonly name: string = 'HandlerCut'
+
   constructor() {
     super('ERR_HANDLER_CUT', 'the member stopped before the handler finished')
   }
@@ -407,6 +456,8 @@ export class HandlerCut extends FolkmootError {
  * it. No handler was added.
  */
 export class HandlersUnavailable extends FolkmootError {
+  static override readonly name: string = 'HandlersUnavailable'
+
   constructor(cause: unknown) {
     super('ERR_HANDLERS_UNAVAILABLE', 'handle: the piscina package is not installed', {
       cause,
@@ -416,6 +467,7 @@ export class HandlersUnavailable extends FolkmootError {
 
 /** A value does not match its schema, or cannot be encoded. It was not sent. */
 export class InvalidPayload extends FolkmootError {
+  static override readonly name: string = 'InvalidPayload'
   readonly issues: readonly SchemaIssue[]
 
   constructor(what: string, issues: readonly SchemaIssue[], reason: string) {
@@ -426,6 +478,8 @@ export class InvalidPayload extends FolkmootError {
 
 /** `text()` or `json()` cannot decode the payload. */
 export class PayloadUnreadable extends FolkmootError {
+  static override readonly name: string = 'PayloadUnreadable'
+
   constructor(what: string, form: string, reason = '') {
     super(
       'ERR_PAYLOAD_UNREADABLE',
@@ -442,6 +496,8 @@ export interface SchemaIssue {
 
 /** The condition was not met within the limit of virtual time. The simulation can continue. */
 export class SimulationTimeout extends FolkmootError {
+  static override readonly name: string = 'SimulationTimeout'
+
   constructor(message: string) {
     super('ERR_SIMULATION_TIMEOUT', message)
   }
@@ -452,6 +508,7 @@ export class SimulationTimeout extends FolkmootError {
  * is a bug of this package, and the seed repeats it.
  */
 export class SimulationBroken extends FolkmootError {
+  static override readonly name: string = 'SimulationBroken'
   readonly seed: number
 
   constructor(seed: number, now: number, cause: Error) {

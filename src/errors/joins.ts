@@ -5,6 +5,7 @@ import { FolkmootError } from './errors.ts'
 
 /** The join reached no member. Nothing has changed. */
 export class JoinFailed extends FolkmootError {
+  static override readonly name: string = 'JoinFailed'
   /** The outcome of each seed. */
   readonly outcomes: readonly SeedOutcome[]
 
@@ -19,6 +20,7 @@ export class JoinFailed extends FolkmootError {
  * If a seed was `reached`, this member lists the cluster's members, but they do not list it.
  */
 export class JoinRefused extends FolkmootError {
+  static override readonly name: string = 'JoinRefused'
   readonly reason: Refusal
   /** The reason in words. */
   readonly detail: string
@@ -54,6 +56,7 @@ export type Doubt = 'firewall' | 'silent' | 'missing'
  * may have succeeded, or may succeed later, for example when a firewall is opened.
  */
 export class JoinUnconfirmed extends FolkmootError {
+  static override readonly name: string = 'JoinUnconfirmed'
   readonly reason: Doubt
   /** The reason in words. */
   readonly detail: string

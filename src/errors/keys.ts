@@ -43,6 +43,7 @@ function firstError(messages: Readonly<Record<string, string>>): string {
  * Not every member confirmed an operation on the keys. The members that confirmed it have done it.
  */
 export class KeyOperationFailed extends FolkmootError {
+  static override readonly name: string = 'KeyOperationFailed'
   readonly operation: 'install' | 'use' | 'remove' | 'list'
   /** The result of each member. */
   declare readonly result: KeyResult
@@ -76,6 +77,7 @@ function recoveryHint(messages: Readonly<Record<string, string>>, failed: readon
  * not come back must be removed first by `forceLeave()`.
  */
 export class RotationStopped extends FolkmootError {
+  static override readonly name: string = 'RotationStopped'
   readonly step: 'install' | 'use' | 'remove'
   /** The names of members that did not confirm the step. */
   readonly members: readonly string[]

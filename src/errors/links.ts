@@ -34,6 +34,7 @@ export type RemoteError = Error & { code?: string | number }
 
 /** A request has no response. */
 export class RequestFailed extends FolkmootError {
+  static override readonly name: string = 'RequestFailed'
   /** Undefined if the request was for no member, because `owner()` or `pick()` found none. */
   readonly member: string | undefined
   readonly topic: string
@@ -66,6 +67,8 @@ export class RequestFailed extends FolkmootError {
 
 /** The payload or the headers of a message, a request or a response are too large. It was not sent. */
 export class MessageTooLarge extends TooLarge {
+  static override readonly name: string = 'MessageTooLarge'
+
   constructor(call: string, bytes: number, limit: number, part: 'payload' | 'headers' = 'payload') {
     const subject =
       part === 'payload' ? `a payload of ${bytes} bytes exceeds` : `headers of ${bytes} bytes exceed`
@@ -75,6 +78,7 @@ export class MessageTooLarge extends TooLarge {
 
 /** This process has reached a limit of one presence. The call did nothing. */
 export class PresenceFull extends FolkmootError {
+  static override readonly name: string = 'PresenceFull'
   readonly limit: number
 
   constructor(call: string, limit: number, unit: string) {

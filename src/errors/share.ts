@@ -6,6 +6,8 @@ import { FolkmootError } from './errors.ts'
  * reason, and what helps.
  */
 export class ShareFailed extends FolkmootError {
+  static override readonly name: string = 'ShareFailed'
+
   constructor(reason: string, options?: ErrorOptions) {
     super('ERR_SHARE_FAILED', `this process cannot share the member: ${reason}`, options)
   }

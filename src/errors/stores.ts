@@ -12,6 +12,7 @@ export interface EndpointOutcome {
 
 /** No server of the store responded, or none has a leader. A write may have taken effect. */
 export class StoreUnavailable extends FolkmootError {
+  static override readonly name: string = 'StoreUnavailable'
   /** Each address that was tried. */
   readonly endpoints: readonly EndpointOutcome[]
 
@@ -27,6 +28,7 @@ export class StoreUnavailable extends FolkmootError {
  * too large. The request had no effect.
  */
 export class StoreRefused extends FolkmootError {
+  static override readonly name: string = 'StoreRefused'
   /** The HTTP status, or 0 for PostgreSQL. */
   readonly status: number
   /** The reason, in the words of the store. */
@@ -43,6 +45,8 @@ export class StoreRefused extends FolkmootError {
  * The term of a leader is over: another member may lead now. A write that was refused did nothing.
  */
 export class TermOver extends FolkmootError {
+  static override readonly name: string = 'TermOver'
+
   constructor(lead: string, reason: string) {
     super('ERR_TERM_OVER', `the term as leader of ${JSON.stringify(lead)} is over: ${reason}`)
   }
@@ -50,6 +54,8 @@ export class TermOver extends FolkmootError {
 
 /** Consul's servers have this member in their pool, and not in the catalog. */
 export class NotListed extends FolkmootError {
+  static override readonly name: string = 'NotListed'
+
   constructor(node: string, reason: string) {
     super('ERR_NOT_LISTED', `${node} is not in Consul's catalog: ${reason}`)
   }

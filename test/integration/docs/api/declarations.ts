@@ -42,7 +42,9 @@ function isPublic(node: ts.Declaration): boolean {
   const isTagged = ['internal', 'hidden'].some((tag) => tagsOf(node, tag).length > 0)
   // Users cannot reach a member whose key is one of our own symbols.
   const hasPrivateName = /^(#|\[(?!Symbol\.))/.test(nameOf(node))
-  return isOurs(node) && !isHidden && !hasPrivateName && !isTagged
+  // Every class has a name. Errors declare theirs only for minifiers.
+  const isClassName = nameOf(node) === 'name' && ts.getCombinedModifierFlags(node) & ts.ModifierFlags.Static
+  return isOurs(node) && !isHidden && !hasPrivateName && !isTagged && !isClassName
 }
 
 /** The top-level declaration that a symbol stands for, if it is ours. */
