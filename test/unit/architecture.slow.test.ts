@@ -502,6 +502,20 @@ test('finds each unit test named after its source file', () => {
   assert.deepEqual(unitTests.flatMap(isNamedAfterItsSource), [])
 })
 
+test('finds no import of tests or benchmarks in the code that they share', () => {
+  const importsOnlySupport: Rule = (source) =>
+    importedBy(source).filter((target) => /^(bench|test\/(?!support\/))/.test(target))
+  enforce(
+    importsOnlySupport,
+    allTests.filter(({ path }) => path.startsWith('test/support/')),
+    "import '../bench/flags.ts'",
+  )
+  assert.deepEqual(
+    benchmarks.flatMap(importsOnlySupport).filter((target) => !target.startsWith('bench/')),
+    [],
+  )
+})
+
 test('finds no import cycle', () => {
   const [one, two] = [
     parse('src/a/one.ts', "import { two } from './two.ts'"),

@@ -1,4 +1,4 @@
-/** A short run of each example beside the bystanders. The stage `examples` adds restarts and crashes. */
+/** A short run of each example beside the bystanders. The stage `release` adds restarts and crashes. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
