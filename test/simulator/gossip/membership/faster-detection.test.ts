@@ -1,4 +1,4 @@
-/** The table of settings under "Detecting an unreachable host sooner" in the guide. */
+/** The table of settings under "Detecting an unreachable host sooner" in the reference. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ClusterOptions } from 'folkmoot'
@@ -12,7 +12,7 @@ const SETTINGS: Record<string, ClusterOptions> = {
 }
 const TOLERANCE_MS = 750
 
-const rows = rowsOf(textOf('docs/guide/members-and-events.md'))
+const rows = rowsOf(textOf('docs/reference/limits.md'))
 const millisecondsIn = (cell: string) => 1_000 * Number(/([\d.]+) s/.exec(cell)?.[1])
 
 /** Pauses a member, and later cuts it off. Returns the time until all others have reported that. */
@@ -47,7 +47,7 @@ async function play(options: ClusterOptions, nodes: number, seed: number, pauseM
 }
 
 for (const [name, options] of Object.entries(SETTINGS))
-  test(`tolerates a pause and reports a lost host as the guide says, with ${name}`, async () => {
+  test(`tolerates a pause and reports a lost host as the manual says, with ${name}`, async () => {
     const [, detection, pause] = rows.find(([cell]) => cell === name) ?? assert.fail('the row is missing')
     const times: number[] = []
     for (const nodes of [3, 5, 8])

@@ -53,7 +53,7 @@ test('shortens a state that peers refuse after encryption', () => {
 const hex = (random: SeededRandom, length: number) =>
   Array.from({ length }, () => random.below(16).toString(16)).join('')
 
-/** Tags as in the table of docs/reference/protocol.md. */
+/** Tags as in the table of docs/internals/wire.md. */
 const TAGS: Record<string, (random: SeededRandom) => Record<string, string>> = {
   none: () => ({}),
   'role, dc and an id': (random) => ({
@@ -115,7 +115,7 @@ function bytesPerMember(
 }
 
 test('matches the members per state in the documentation', () => {
-  const page = readFileSync(join(checkout, 'docs', 'reference', 'protocol.md'), 'utf8')
+  const page = readFileSync(join(checkout, 'docs', 'internals', 'wire.md'), 'utf8')
   for (const [tags, tagsOf] of Object.entries(TAGS)) {
     const [plain, compressed] = bytesPerMember(tagsOf)
     const counted = Math.min((40 * MEBIBYTE) / plain, (20 * MEBIBYTE) / compressed)
