@@ -1,9 +1,7 @@
-/** The generator of mutants, and the choice of a sample. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { runInNewContext } from 'node:vm'
 import { instrument, mutantsOf, SWITCH } from './mutants.ts'
-import { sample } from './sample.ts'
 
 test('changes nothing but the mutant that is switched on', () => {
   const mutants = mutantsOf(
@@ -30,15 +28,4 @@ test('changes nothing but the mutant that is switched on', () => {
     'f: x -> false': '0,-1',
     'f: x -> true': '0,11',
   })
-})
-
-test('keeps a sample through an edit elsewhere, and draws another one for another seed', () => {
-  const calls = Array.from({ length: 500 }, (_, index) => `call(${index})`)
-  const drawn = (lines: string[], seed: number) =>
-    sample(mutantsOf('f.ts', `function f() { ${lines.join('\n')} }`), seed, 20).map(({ name }) => name)
-  const first = drawn(calls, 1)
-  const inCommon = (names: string[]) => names.filter((name) => first.includes(name)).length
-  assert.equal(first.length, 20)
-  assert.ok(inCommon(drawn(['added()', ...calls], 1)) >= 19)
-  assert.ok(inCommon(drawn(calls, 2)) < 5)
 })

@@ -11,7 +11,7 @@ interface Change {
 
 export interface Mutant extends Change {
   source: string
-  /** `function: expression -> label`. It has no line number, so it outlasts edits elsewhere. */
+  /** `function: expression -> label`. */
   name: string
   line: number
   node: ts.Node
@@ -98,9 +98,9 @@ function isBoolean(node: ts.Node): boolean {
 /** The changes of a node, from the outermost to the innermost. */
 function* changesOf(node: ts.Node): Generator<Change> {
   const { parent } = node
-  for (const value of forcedValues(node)) yield forced('condition', value)
   // The top level of a module has run before a mutant is switched on.
   if (!ts.findAncestor(parent, (one) => ts.isFunctionLike(one) || ts.isClassLike(one))) return
+  for (const value of forcedValues(node)) yield forced('condition', value)
   if (ts.isConditionalExpression(parent) && parent.condition === node)
     yield* [forced('branch', false), forced('branch', true)]
   if (ts.isExpressionStatement(parent) && !node.getText().startsWith('super('))
@@ -116,15 +116,12 @@ function* changesOf(node: ts.Node): Generator<Change> {
 export function mutantsOf(source: string, text: string): Mutant[] {
   const tree = ts.createSourceFile(source, text, ts.ScriptTarget.ES2023, true)
   const mutants: Mutant[] = []
-  const repeats = new Map<string, number>()
   const visit = (node: ts.Node): void => {
     if (ts.isTypeNode(node)) return
     for (const change of changesOf(node)) {
       const name = `${functionName(node)}: ${node.getText().replace(/\s+/g, ' ')} -> ${change.label}`
-      const count = (repeats.get(name) ?? 0) + 1
-      repeats.set(name, count)
       const line = tree.getLineAndCharacterOfPosition(node.getStart()).line + 1
-      mutants.push({ ...change, source, name: count === 1 ? name : `${name} (${count})`, line, node })
+      mutants.push({ ...change, source, name, line, node })
     }
     ts.forEachChild(node, visit)
   }

@@ -1,141 +1,98 @@
 /** Switches on one mutant at a time, and finds those with which no test fails. */
-import { readdirSync } from 'node:fs'
-import { join } from 'node:path'
-import { checkout } from '../../support/checkout.ts'
-import { instrument, type Mutant, mutantsOf } from './mutants.ts'
-import { readSource, replacement } from './replacement.ts'
-import { type TestName, TestThread, TIMEOUT } from './test-thread.ts'
+import { instrument, type Mutant } from './mutants.ts'
+import type { TestFile } from './nearest-tests.ts'
+import { replacement } from './replacement.ts'
+import { type TestId, TestThread, TIMEOUT } from './test-thread.ts'
 
-export interface Target {
-  source: string
-  /** Test files, or directories with a final slash, the nearest first. Their tests start no thread or process. */
-  tests: readonly string[]
-  /** The mutants that may survive, by name, each with the reason. */
-  accepted?: Readonly<Record<string, string>>
-}
-
-export interface Survivor extends Mutant {
-  /** False if the expression has the same value with the mutant in all tests, or no test evaluates it. */
-  isReached: boolean
-}
+/**
+ * `survived`: the mutant changed a value in a test that still passed. `not reached`: it changes no value
+ * in any of its tests. `not tried`: the run stopped before a test had run with it.
+ */
+export type Fate = 'caught' | 'caught by a timeout' | 'survived' | 'not reached' | 'not tried'
 
 export interface Result {
-  total: number
-  survivors: Survivor[]
-  /** The mutants that were caught because a test did not end. */
-  endless: Mutant[]
+  /** In the order of the mutants. */
+  readonly fates: Fate[]
+  /** The test files that were still needed when the run stopped. */
+  readonly unfinished: string[]
+  /** The tests and files that fail without a mutant, and are therefore left out. */
+  readonly broken: string[]
 }
 
 interface Baseline {
-  test: number
+  test: TestId
   ms: number
   affected: Set<number>
 }
 
 /** A test is taken to loop when it needs this much more than without a mutant. */
 const TIMEOUT_FACTOR = 5
-const TIMEOUT_MARGIN_MS = 2_000
+const TIMEOUT_MARGIN_MS = 1_000
 /** A timeout counts only if it repeats in a new thread, with so many times the limit. */
 const CONFIRMATION_FACTOR = 3
 
-/** `path` is a file, or a directory with a final slash. */
-export function filesOf(path: string, suffix: string): string[] {
-  if (!path.endsWith('/')) return [path]
-  return readdirSync(join(checkout, path), { recursive: true, encoding: 'utf8' })
-    .filter((file) => file.endsWith(suffix))
-    .sort()
-    .map((file) => path + file)
+export function isCaught(fate: Fate): boolean {
+  return fate === 'caught' || fate === 'caught by a timeout'
 }
 
-/** Runs each test of these files without a mutant, and returns the tests with the fastest first. */
-async function runBaseline(
-  thread: TestThread,
-  names: readonly TestName[],
-  files: readonly string[],
-): Promise<Baseline[]> {
+/** Runs each test of the file without a mutant, and returns those that pass, with the fastest first. */
+async function runBaseline(thread: TestThread, file: string, broken: string[]): Promise<Baseline[]> {
   const baselines: Baseline[] = []
-  for (const [test, { file, name }] of names.entries()) {
-    if (!files.includes(file)) continue
+  const { names = [], failure: loadFailure } = await thread.load(file)
+  if (loadFailure !== undefined) broken.push(`${file}: ${loadFailure}`)
+  for (const [index, name] of names.entries()) {
+    const test = { file, index }
     const { failure, affected, ms } = await thread.run(test)
-    if (failure !== undefined) throw new Error(`${file}: "${name}" fails without a mutant: ${failure}`)
-    baselines.push({ test, ms, affected: new Set(affected) })
+    if (failure === undefined) baselines.push({ test, ms, affected: new Set(affected) })
+    else broken.push(`${file}: "${name}": ${failure}`)
   }
   return baselines.sort((a, b) => a.ms - b.ms)
 }
 
-/** Returns the first failure that the mutant causes. */
-async function failureOf(
-  thread: TestThread,
-  mutant: number,
-  tests: readonly Baseline[],
-): Promise<string | undefined> {
-  for (const { test, ms } of tests) {
-    const limitMs = ms * TIMEOUT_FACTOR + TIMEOUT_MARGIN_MS
-    const first = (await thread.run(test, mutant, limitMs)).failure
-    if (first === undefined) continue
-    if (first !== TIMEOUT && (await thread.run(test)).failure === undefined) return first
-    // The test was slow, or now fails without the mutant too: an earlier run may have left state behind.
-    await thread.stop()
-    const { failure } = await thread.run(test, mutant, limitMs * CONFIRMATION_FACTOR)
-    await thread.stop()
-    if (failure !== undefined) return failure
-  }
-  return undefined
+async function fateIn(thread: TestThread, { test, ms }: Baseline, mutant: number): Promise<Fate> {
+  const limitMs = ms * TIMEOUT_FACTOR + TIMEOUT_MARGIN_MS
+  const first = (await thread.run(test, mutant, limitMs)).failure
+  if (first === undefined) return 'survived'
+  if (first !== TIMEOUT && (await thread.run(test)).failure === undefined) return 'caught'
+  // The test was slow, or now fails without the mutant too: an earlier run may have left state behind.
+  await thread.stop()
+  const { failure } = await thread.run(test, mutant, limitMs * CONFIRMATION_FACTOR)
+  await thread.stop()
+  if (failure === undefined) return 'survived'
+  return failure === TIMEOUT ? 'caught by a timeout' : 'caught'
 }
 
-/** Each path of `tests` runs only for the mutants that have survived the paths before it. */
-export async function runMutants(mutants: readonly Mutant[], tests: Target['tests']): Promise<Result> {
-  const endless: Mutant[] = []
-  if (mutants.length === 0) return { total: 0, survivors: [], endless }
-  const survivors = new Map(mutants.map((mutant, index) => [index, { ...mutant, isReached: false }]))
-  const groups = tests.map((path) => filesOf(path, '.test.ts'))
-  const thread = new TestThread(
-    groups.flat(),
-    [...instrument(mutants)].map(([source, text]) => replacement(source, text)),
-  )
+async function runFile(thread: TestThread, file: string, { fates, broken }: Result): Promise<void> {
+  // With any other mutant, this test takes the same path as without it.
+  for (const baseline of await runBaseline(thread, file, broken))
+    for (const mutant of baseline.affected)
+      if (!isCaught(fates[mutant])) fates[mutant] = await fateIn(thread, baseline, mutant)
+}
+
+/** Each file runs for the mutants that the files before it have not caught, until `signal` aborts. */
+export async function runMutants(
+  mutants: readonly Mutant[],
+  tests: readonly TestFile[],
+  signal: AbortSignal,
+): Promise<Result> {
+  const result: Result = { fates: mutants.map(() => 'not tried'), unfinished: [], broken: [] }
+  const { fates } = result
+  const modules = [...instrument(mutants)].map(([source, text]) => replacement(source, text))
+  const thread = new TestThread(modules, mutants.length, signal)
+  const unfinishedSources = new Set<string>()
   try {
-    const names = await thread.start()
-    for (const files of groups) {
-      if (survivors.size === 0) break
-      const baselines = await runBaseline(thread, names, files)
-      for (const [index, mutant] of survivors) {
-        // The other tests take the same path with and without this mutant.
-        const reaching = baselines.filter(({ affected }) => affected.has(index))
-        mutant.isReached ||= reaching.length > 0
-        const failure = await failureOf(thread, index, reaching)
-        if (failure !== undefined) survivors.delete(index)
-        if (failure === TIMEOUT) endless.push(mutant)
-      }
+    for (const { file, sources } of tests) {
+      if (mutants.every(({ source }, index) => isCaught(fates[index]) || !sources.includes(source))) continue
+      await runFile(thread, file, result).catch((error: unknown) => {
+        if (!signal.aborted) throw error
+        result.unfinished.push(file)
+        for (const source of sources) unfinishedSources.add(source)
+      })
     }
-    return { total: mutants.length, survivors: [...survivors.values()], endless }
   } finally {
     await thread.stop()
   }
-}
-
-/** Removes each condition of the target. */
-export function mutate({ source, tests }: Target): Promise<Result> {
-  const conditions = mutantsOf(source, readSource(source)).filter(({ kind }) => kind === 'condition')
-  return runMutants(conditions, tests)
-}
-
-export function describeSurvivor({ source, line, name, isReached }: Survivor): string {
-  return `${source}:${line} ${isReached ? 'survived' : 'not reached'}  ${name}`
-}
-
-export function summary({ source, accepted = {} }: Target, { total, survivors }: Result): string {
-  const caught = total - survivors.length
-  const share = total === 0 ? 100 : Math.floor((100 * caught) / total)
-  const count = survivors.filter(({ name }) => name in accepted).length
-  return `${source}: ${caught} of ${total} caught (${share}%), ${count} accepted`
-}
-
-/** Lists the survivors that are not accepted, and the accepted mutants that do not survive. */
-export function problems({ source, accepted = {} }: Target, { survivors }: Result): string[] {
-  return [
-    ...survivors.filter(({ name }) => !(name in accepted)).map(describeSurvivor),
-    ...Object.keys(accepted)
-      .filter((name) => !survivors.some((survivor) => survivor.name === name))
-      .map((name) => `${source} accepted, but caught or gone  ${name}`),
-  ]
+  for (const [index, { source }] of mutants.entries())
+    if (fates[index] === 'not tried' && !unfinishedSources.has(source)) fates[index] = 'not reached'
+  return result
 }

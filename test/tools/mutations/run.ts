@@ -1,46 +1,109 @@
-/**
- * `node dist/test/tools/mutations/run.js [PART]...` removes each condition of the targets whose paths
- * contain a part, and prints the share that the unit tests catch and the survivors.
- * With `--sample NAME [--seed N] [--size N]`, it draws a sample of all kinds of mutants, and runs those
- * whose paths contain a part.
- */
-import { parseArgs } from 'node:util'
-import { mutate, problems, summary } from './mutate.ts'
-import { allMutants, report, runInAreas, SAMPLE_SIZE, sample } from './sample.ts'
-import { SAMPLES, TARGETS } from './targets.ts'
+/** `npm run mutate`: plants small bugs in the changed lines, and prints those that no test catches. */
+import { readdirSync } from 'node:fs'
+import { join, sep } from 'node:path'
+import { checkout } from '../../support/checkout.ts'
+import { Usage, wholeNumber } from '../../support/usage.ts'
+import { isForRelease, usesVirtualTime } from '../runner/stages.ts'
+import { changedLines } from './changes.ts'
+import { type Mutant, mutantsOf } from './mutants.ts'
+import { type Fate, isCaught, type Result, runMutants } from './mutate.ts'
+import { nearestTests } from './nearest-tests.ts'
+import { readSource } from './replacement.ts'
 
-const { values, positionals: parts } = parseArgs({
-  options: { sample: { type: 'string' }, seed: { type: 'string' }, size: { type: 'string' } },
+/** These tests read the source, or run it in further threads and processes, which have no mutants. */
+const BLIND_TESTS =
+  /^unit\/(architecture|support\/)|^simulator\/(comparison\/|links\/link-guarantees|stores\/leaders\.)/
+const IMPORT_LINE = /^(import|\}) .*'$/
+const MAX_LISTED_FILES = 5
+const MAX_LINE_CHARS = 240
+
+const usage = new Usage(`Usage: npm run mutate -- [FLAGS] [PART...]
+
+Plants one small bug at a time in the changed lines of src/ and workers/, and runs the nearest unit and
+simulator tests. Parts select the source files whose paths contain one.
+
+  --since COMMIT  mutates what differs from this commit, also if it is uncommitted (default: HEAD)
+  --seconds N     stops after this time, and reports what it has not tried (default: 120)
+  --tests PART    runs the unit and simulator files with this part in their paths instead. Repeatable
+  --list          prints the test files in their order, and runs none
+
+The exit status is 1 unless each mutant is caught.`)
+const { values, positionals: parts } = usage.parse({
+  options: {
+    since: { type: 'string', default: 'HEAD' },
+    seconds: { type: 'string', default: '120' },
+    tests: { type: 'string', multiple: true },
+    list: { type: 'boolean' },
+  },
   allowPositionals: true,
 })
+const timeLimit = usage.check(() => AbortSignal.timeout(1_000 * wholeNumber('seconds', values.seconds)))
+const changes = usage.check(() => changedLines(checkout, values.since))
 
-function selected<Item extends { source: string }>(items: readonly Item[]): Item[] {
-  const found = items.filter(
-    ({ source }) => parts.length === 0 || parts.some((part) => source.includes(part)),
-  )
-  if (found.length === 0) throw new Error(`no target or mutant matches ${parts.join(' ')}`)
-  return found
+function matches(path: string, wanted: readonly string[] = []): boolean {
+  return wanted.length === 0 || wanted.some((part) => path.includes(part))
 }
 
-async function runTargets(): Promise<void> {
-  for (const target of selected(TARGETS)) {
-    const result = await mutate(target)
-    console.log(summary(target, result))
-    for (const problem of problems(target, result)) {
-      console.log(`  ${problem}`)
-      process.exitCode = 1
-    }
+function changedMutants(): Mutant[] {
+  return [...changes]
+    .filter(([file]) => /^(src|workers)\//.test(file) && matches(file, parts))
+    .flatMap(([file, lines]) => mutantsOf(file, readSource(file)).filter(({ line }) => lines.includes(line)))
+}
+
+function testFiles(): string[] {
+  return readdirSync(join(checkout, 'test'), { recursive: true, encoding: 'utf8' })
+    .map((file) => file.replaceAll(sep, '/'))
+    .filter((file) => file.endsWith('.test.ts') && usesVirtualTime(file))
+    .filter((file) => !isForRelease(file) && !BLIND_TESTS.test(file))
+    .map((file) => `test/${file}`)
+    .filter((file) => matches(file, values.tests))
+    .sort()
+}
+
+function hasChangedBeyondImports(file: string): boolean {
+  const lines = readSource(file).split('\n')
+  return changes.get(file)?.some((line) => !IMPORT_LINE.test(lines[line - 1])) ?? false
+}
+
+function printUntried(mutants: readonly Mutant[]): void {
+  for (const file of new Set(mutants.map(({ source }) => source))) {
+    const lines = new Set(mutants.filter(({ source }) => source === file).map(({ line }) => line))
+    console.log(`${file} not tried  in the lines ${[...lines].join(', ')}`)
   }
 }
 
-async function runSample(name: string, seed: number, size: number): Promise<void> {
-  if (!Object.hasOwn(SAMPLES, name)) throw new Error(`--sample must be ${Object.keys(SAMPLES).join(' or ')}`)
-  if (!Number.isInteger(seed) || !Number.isInteger(size) || size < 1)
-    throw new Error('a sample needs an integer as --seed, and one above 0 as --size')
-  const mutants = allMutants(SAMPLES[name])
-  console.log(`Seed ${seed}, among ${mutants.length} mutants`)
-  console.log(report(await runInAreas(selected(sample(mutants, seed, size)), SAMPLES[name])))
+function printReport(mutants: readonly Mutant[], { fates, unfinished, broken }: Result): void {
+  const print = (text: string): void => console.log(text.split('\n')[0].slice(0, MAX_LINE_CHARS))
+  const counts = [`${fates.filter(isCaught).length} of ${fates.length} caught`]
+  for (const fate of ['caught by a timeout', 'survived', 'not reached', 'not tried'] satisfies Fate[]) {
+    const found = mutants.filter((_, index) => fates[index] === fate)
+    if (fate === 'not tried') printUntried(found)
+    else for (const { source, line, name } of found) print(`${source}:${line} ${fate}  ${name}`)
+    if (!isCaught(fate)) counts.push(`${found.length} ${fate}`)
+  }
+  for (const test of broken) print(`Fails without a mutant: ${test}`)
+  if (unfinished.length > 0) {
+    print(`Stopped after ${values.seconds} s. ${unfinished.length} test files remain, beginning with:`)
+    for (const file of unfinished.slice(0, MAX_LISTED_FILES)) print(`  ${file}`)
+  }
+  print(counts.join(', '))
 }
 
-if (Object.keys(values).length === 0) await runTargets()
-else await runSample(values.sample ?? '', Number(values.seed ?? 1), Number(values.size ?? SAMPLE_SIZE))
+const mutants = changedMutants()
+if (mutants.length === 0) usage.fail(`no selected line that has changed since ${values.since} has a mutant`)
+const sources = [...new Set(mutants.map(({ source }) => source))]
+const files = testFiles()
+if (files.length === 0) usage.fail('--tests matches no unit or simulator test that can run with mutants')
+const tests = nearestTests(
+  sources,
+  files,
+  new Set(values.tests ? files : files.filter(hasChangedBeyondImports)),
+)
+console.log(`${mutants.length} mutants in ${sources.length} files, with up to ${tests.length} test files`)
+if (values.list) {
+  for (const { file } of tests) console.log(file)
+} else {
+  const result = await runMutants(mutants, tests, timeLimit)
+  printReport(mutants, result)
+  if (!result.fates.every(isCaught)) process.exitCode = 1
+}

@@ -1,4 +1,4 @@
-/** Runs single unit tests in a thread in which some modules are replaced. */
+/** Runs single tests in a thread in which some modules are replaced. */
 import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 import { modulePath } from '../../support/checkout.ts'
@@ -6,26 +6,32 @@ import type { HookData } from './hooks.ts'
 import { SWITCH } from './mutants.ts'
 
 export interface Setup {
-  files: readonly string[]
   replacement: HookData['replacement']
+  mutantCount: number
   switchName: string
 }
 
-export interface TestName {
+export interface TestId {
   file: string
-  name: string
+  index: number
 }
 
+/** Without an index, it loads the file. */
 export interface Request {
-  test: number
-  mutant: number | undefined
+  file: string
+  index?: number
+  mutant?: number | undefined
 }
 
 export interface Outcome {
+  /** The tests of a loaded file. */
+  names?: string[]
   /** The mutants that would have changed a result in a test that ran without one. */
-  affected: number[]
+  affected?: number[]
   failure?: string
 }
+
+type TimedOutcome = Outcome & { ms: number }
 
 export const TIMEOUT = 'timeout'
 
@@ -35,35 +41,46 @@ const DEFAULT_LIMIT_MS = 30_000
 
 export class TestThread {
   readonly #setup: Setup
+  readonly #signal: AbortSignal
   #worker: Worker | undefined
+  #loadedFile: string | undefined
 
-  constructor(files: readonly string[], replacement?: Setup['replacement']) {
-    this.#setup = { files, replacement, switchName: SWITCH }
+  /** When `signal` aborts, the running call and all later ones reject. */
+  constructor(replacement: Setup['replacement'], mutantCount: number, signal: AbortSignal) {
+    this.#setup = { replacement, mutantCount, switchName: SWITCH }
+    this.#signal = signal
   }
 
-  /** Loads the test files in a new thread, and returns their tests. */
-  async start(): Promise<TestName[]> {
-    await this.stop()
-    this.#worker = new Worker(modulePath('test/tools/mutations/test-worker.ts'), {
-      workerData: this.#setup,
-      resourceLimits: { maxOldGenerationSizeMb: MAX_HEAP_MB },
-    })
-    const [names] = await once(this.#worker, 'message')
-    return names
+  load(file: string): Promise<Outcome> {
+    this.#loadedFile = file
+    return this.#request({ file }, DEFAULT_LIMIT_MS)
   }
 
   async stop(): Promise<void> {
     await this.#worker?.terminate()
     this.#worker = undefined
+    this.#loadedFile = undefined
   }
 
   /**
    * Runs one test. It fails after `limitMs` of computing or of waiting. Neither is wall time, so a
    * busy machine does not change the result.
    */
-  async run(test: number, mutant?: number, limitMs = DEFAULT_LIMIT_MS): Promise<Outcome & { ms: number }> {
-    if (this.#worker === undefined) await this.start()
-    const worker = this.#worker as Worker
+  async run(test: TestId, mutant?: number, limitMs = DEFAULT_LIMIT_MS): Promise<TimedOutcome> {
+    if (this.#loadedFile !== test.file) {
+      const { failure } = await this.load(test.file)
+      if (failure !== undefined) throw new Error(`cannot load ${test.file}: ${failure}`)
+    }
+    return this.#request({ ...test, mutant }, limitMs)
+  }
+
+  async #request(request: Request, limitMs: number): Promise<TimedOutcome> {
+    this.#signal.throwIfAborted()
+    this.#worker ??= new Worker(modulePath('test/tools/mutations/test-worker.ts'), {
+      workerData: this.#setup,
+      resourceLimits: { maxOldGenerationSizeMb: MAX_HEAP_MB },
+    })
+    const worker = this.#worker
     const cpu = process.cpuUsage()
     const idleMs = (): number => worker.performance.eventLoopUtilization().idle
     let [lastIdleMs, waitedMs] = [idleMs(), 0]
@@ -73,15 +90,16 @@ export class TestThread {
       // The idle time also grows while the process is stopped or gets no CPU time.
       waitedMs += Math.min(WATCH_INTERVAL_MS, idleMs() - lastIdleMs)
       lastIdleMs = idleMs()
-      if (spentMs() > limitMs) timeout.abort()
+      if (spentMs() > limitMs || this.#signal.aborted) timeout.abort()
     }, WATCH_INTERVAL_MS)
     try {
-      worker.postMessage({ test, mutant } satisfies Request)
+      worker.postMessage(request)
       const [outcome] = await once(worker, 'message', { signal: timeout.signal })
       return { ...outcome, ms: spentMs() }
     } catch (error) {
       await this.stop()
-      return { affected: [], failure: timeout.signal.aborted ? TIMEOUT : String(error), ms: limitMs }
+      this.#signal.throwIfAborted()
+      return { failure: timeout.signal.aborted ? TIMEOUT : String(error), ms: limitMs }
     } finally {
       clearInterval(watch)
     }

@@ -6,17 +6,15 @@ import { type MessagePort, parentPort, workerData } from 'node:worker_threads'
 import { modulePath } from '../../support/checkout.ts'
 import { collected, runBody } from './collector.ts'
 import type { HookData } from './hooks.ts'
-import type { Outcome, Request, Setup, TestName } from './test-thread.ts'
+import type { Outcome, Request, Setup } from './test-thread.ts'
 
-const MAX_MUTANTS = 2 ** 16
-
-const { files, replacement, switchName }: Setup = workerData
+const { replacement, mutantCount, switchName }: Setup = workerData
 const port = parentPort as MessagePort
 const urlOf = (source: string): string => pathToFileURL(modulePath(source)).href
 
 let active: number | undefined
 /** Indexed by mutant: a Set would dominate the time of hot paths. */
-const isAffected = new Uint8Array(MAX_MUTANTS)
+const isAffected = new Uint8Array(mutantCount)
 Reflect.set(globalThis, switchName, (mutant: number, right: unknown, wrong: unknown): unknown => {
   if (Object.is(right, wrong)) return right
   isAffected[mutant] = 1
@@ -30,38 +28,43 @@ function* affected(): Generator<number> {
 const data: HookData = { replacement, collector: urlOf('test/tools/mutations/collector.ts') }
 register(urlOf('test/tools/mutations/hooks.ts'), { data })
 
-const names: TestName[] = []
-for (const file of files) {
-  await import(urlOf(file))
-  for (const { name } of collected.slice(names.length)) names.push({ file, name })
+const testsByFile = new Map<string, typeof collected>()
+
+async function testsOf(file: string): Promise<typeof collected> {
+  collected.length = 0
+  if (!testsByFile.has(file)) await import(urlOf(file))
+  const tests = testsByFile.get(file) ?? [...collected]
+  testsByFile.set(file, tests)
+  return tests
 }
 
 let fail: (error: unknown) => void = () => {}
 process.on('uncaughtException', (error) => fail(error))
 process.on('beforeExit', () => fail('the test waits for a promise that never settles'))
 
-async function run({ test, mutant }: Request): Promise<Outcome> {
+async function run({ file, index, mutant }: Request): Promise<Outcome> {
   active = mutant
   isAffected.fill(0)
   try {
+    const tests = await testsOf(file)
+    if (index === undefined) return { names: tests.map(({ name }) => name) }
     await new Promise((resolve, reject) => {
       fail = reject
       // One more turn of the event loop reports the rejections that the test left unhandled.
-      runBody(collected[test].body)
+      runBody(tests[index].body)
         .finally(() => setImmediate())
         .then(resolve, reject)
     })
     return { affected: mutant === undefined ? [...affected()] : [] }
   } catch (error) {
-    return { affected: [], failure: String(error) }
+    return { failure: String(error) }
   }
 }
 
 port.on('message', async (request: Request) => {
   // Without the port, the event loop empties if a test waits in vain.
-  port.unref()
+  if (request.index !== undefined) port.unref()
   const outcome = await run(request)
   port.ref()
   port.postMessage(outcome)
 })
-port.postMessage(names)

@@ -1,0 +1,74 @@
+import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { folderOf } from '../../support/local.ts'
+import { changedLines } from './changes.ts'
+import { mutantsOf } from './mutants.ts'
+import { runMutants } from './mutate.ts'
+import { nearestTests } from './nearest-tests.ts'
+import { readSource } from './replacement.ts'
+
+const fixture = (name: string): string => `test/tools/mutations/fixture/${name}.ts`
+const sources = [fixture('subject')]
+const mutants = mutantsOf(sources[0], readSource(sources[0]))
+
+test('finds the gaps of tests, and does not count a test that always fails', async () => {
+  const tests = [{ file: fixture('weak-tests'), sources }]
+  const { fates, broken } = await runMutants(mutants, tests, new AbortController().signal)
+  assert.deepEqual(Object.fromEntries(mutants.map(({ name }, index) => [name, fates[index]])), {
+    'isPositive: value > 0 -> inverted': 'caught',
+    'isPositive: value > 0 -> >=': 'not reached',
+    'double: value * 2 -> /': 'survived',
+  })
+  assert.match(broken.join(), /always fails/)
+})
+
+test('stops at the time limit, and reports what it has not tried', async () => {
+  const files = [fixture('endless-test'), fixture('weak-tests')]
+  const tests = files.map((file) => ({ file, sources }))
+  const { fates, unfinished } = await runMutants(mutants, tests, AbortSignal.timeout(500))
+  assert.deepEqual(new Set(fates), new Set(['not tried']))
+  assert.deepEqual(unfinished, files)
+})
+
+test('finds committed, uncommitted and untracked lines, but no moved or deleted ones', (t) => {
+  const cwd = folderOf(t)
+  const settings = ['user.name=test', 'user.email=test@example.com', 'commit.gpgsign=false']
+  const git = (...args: string[]) =>
+    execFileSync('git', [...settings.flatMap((one) => ['-c', one]), ...args], { cwd, stdio: 'pipe' })
+  const write = (file: string, letters: string) =>
+    writeFileSync(join(cwd, file), letters.replace(/./g, '$&\n'))
+  git('init')
+  write('edited.ts', 'abcde')
+  write('old.ts', 'xyz')
+  git('add', '.')
+  git('commit', '-m', 'first')
+  git('mv', 'old.ts', 'moved.ts')
+  write('edited.ts', 'Abde')
+  git('commit', '-am', 'second')
+  write('edited.ts', 'Abdefg')
+  write('new.ts', 'mn')
+  assert.deepEqual(Object.fromEntries(changedLines(cwd, 'HEAD~')), {
+    'edited.ts': [1, 5, 6],
+    'new.ts': [1, 2],
+  })
+})
+
+test('orders the related tests by their distance from the source', () => {
+  const related = [
+    'test/unit/links/sending/peer.queues.test.ts',
+    'test/simulator/links/changed.test.ts',
+    'test/unit/links/sending/lane.test.ts',
+    'test/unit/links/links.test.ts',
+    'test/simulator/links/turns.test.ts',
+    'test/simulator/links/cycles.full.test.ts',
+  ]
+  const all = [...related, 'test/unit/wire/peer.test.ts', 'test/simulator/gossip/seeds.test.ts'].sort()
+  const tests = nearestTests(['src/links/sending/peer.ts'], all, new Set([related[1]]))
+  assert.deepEqual(
+    tests.map(({ file }) => file),
+    related,
+  )
+})
