@@ -32,7 +32,7 @@ function helpLine({ name, about, minutes, uses = [], needs = [], overview }: Sec
 export const usage = new Usage(`Usage: npm run bench -- [FLAGS]
 
 Without flags, it measures a part of each section with a *, in about ten minutes.
-To test your size: npm run bench -- --members 400
+To test your size: npm run bench -- --members 200
 To find the size that this machine carries: npm run bench -- --only sweep
 
   --members N           forms a cluster of N live members, kills one and replaces ten, beside

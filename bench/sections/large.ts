@@ -104,7 +104,7 @@ function measurementCells(scenario: Scenario, tries: readonly Measurement[]): Ro
     ...forEachKind((leaver) =>
       forEachKind((kind) =>
         counted(
-          `leaves of ${leaver} failed by ${kind}`,
+          `leaves seen as failures (${leaver} leaves, ${kind} reports)`,
           ({ failedLeaves }) => failedLeaves?.[leaver]?.[kind],
         ),
       ),
@@ -220,7 +220,7 @@ function resultOf(runs: readonly Run[]): SectionResult {
   const tables = groupBy(runs, ({ order }) => clusterTitle(order)).flatMap(([, alike]) => tablesOf(alike))
   const verdicts = verdictTable(runs)
   return {
-    title: 'Large clusters',
+    title: 'Clusters of live members',
     method:
       'Live members on real sockets join a seed in its own process, at a fixed rate or at once. "Complete" is the time until every member has the result, and ">" marks a try that reached its limit. CPU time and traffic are totals of all members until then, and until gossip has ended. A member is falsely failed if one that can reach it reports it as failed. Most members share their process with others, so "CPU of a standalone member" shows what a member costs in a real service. "Saturated" is the time in which a process had more work than it got CPU time for.',
     tables: [...tables, verdicts],

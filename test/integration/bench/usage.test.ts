@@ -75,14 +75,26 @@ test('simulate reports a kill, a lost host and a deploy for --members', (t) => {
   assert.match(stderr, /^\[3\/3\] deploy: starting$/m)
   const { results } = readReport(join(folder, 'report.json'))
   const [kill, lostHost, deploy] = results.map(({ tables }) => tables[0].rows[0])
-  assert.ok(Number(kill['all failed ms']) < 1_000, JSON.stringify(kill))
+  assert.ok(Number(kill['complete, ms']) < 1_000, JSON.stringify(kill))
   // A lost host closes no connection, so only a suspicion can end it.
   assert.ok(
-    Number(lostHost['all ms']) > 3_000 && Number(lostHost['all ms']) < 15_000,
+    Number(lostHost['complete, ms']) > 3_000 && Number(lostHost['complete, ms']) < 15_000,
     JSON.stringify(lostHost),
   )
-  assert.ok(Number(deploy['all ms']) > 0 && Number(deploy['all ms']) < 5_000, JSON.stringify(deploy))
+  assert.ok(
+    Number(deploy['complete, ms']) > 0 && Number(deploy['complete, ms']) < 5_000,
+    JSON.stringify(deploy),
+  )
   assert.deepEqual([deploy.batches, deploy['leaves seen as failures'], deploy['false positives']], [10, 0, 0])
+  assert.deepEqual(
+    results.flatMap(({ summary }) => summary),
+    Object.entries({ kill, 'lost-host': lostHost, deploy }).map(([scenario, row]) => ({
+      scenario,
+      members: 10,
+      'complete, ms': row['complete, ms'],
+      'false positives': 0,
+    })),
+  )
   const { stdout: help } = run('simulate', '--help')
   for (const { name } of results) assert.match(help, new RegExp(`^  ${name} +[A-Z]`, 'm'))
 })

@@ -11,8 +11,15 @@ export function machine(): string {
   return `${availableParallelism()} cores (${processor}), ${Math.round(totalmem() / GIB)} GiB, ${type()} ${kernel}`
 }
 
-/** The first line of `serf version`; undefined if Serf is not installed. */
+/** Debian's build of Serf 0.9.4 calls itself 0.8.2-dev, so its package is asked instead. */
+function debianSerfVersion(): string | undefined {
+  const script = '[ "$(command -v serf)" -ef /usr/bin/serf ] && dpkg-query --show serf'
+  const { stdout, status } = spawnSync('sh', ['-c', script], { encoding: 'utf8' })
+  return status === 0 ? /\d+\.\d+\.\d+/.exec(stdout)?.[0] : undefined
+}
+
+/** The version of the `serf` command; undefined if Serf is not installed. */
 export function serfVersion(): string | undefined {
   const { stdout, error } = spawnSync('serf', ['version'], { encoding: 'utf8' })
-  return error === undefined ? stdout.split('\n')[0] : undefined
+  return error === undefined ? (debianSerfVersion() ?? stdout.split('\n')[0]) : undefined
 }

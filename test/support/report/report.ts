@@ -49,7 +49,7 @@ export interface SectionResult {
   method: string
   tables: Table[]
   plots: Plot[]
-  /** Its rows in the table that sums up a run. The columns are `measurement` and the systems. */
+  /** Its rows in the table that sums up a run. In a benchmark, the columns are `measurement` and the systems. */
   summary?: Table['rows']
 }
 
