@@ -59,13 +59,13 @@ jobs:
       - uses: actions/download-artifact@v4
         with:
           name: package
-      # Without the secret, npm authenticates this workflow as a trusted publisher.
+      # npm authenticates this workflow as a trusted publisher, which cannot create a package.
+      # The first version is therefore published by hand, before it gets its tag.
       - name: Publish
-        env:
-          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
         run: |
-          if [ -n "$NPM_TOKEN" ]; then
-            registry=$(npm config get registry)
-            echo "${registry#*:}:_authToken=\${NPM_TOKEN}" >.npmrc
+          version=${GITHUB_REF_NAME#v}
+          if [ "$(npm view "folkmoot@$version" version 2>/dev/null)" = "$version" ]; then
+            echo "::notice::$version is already published."
+          else
+            npm publish ./folkmoot-*.tgz --provenance
           fi
-          npm publish ./folkmoot-*.tgz --provenance
