@@ -26,7 +26,10 @@ export type Release = keyof typeof RELEASES
 /** The baseline of the comparison, of the benchmarks and of the stage `compatibility`. */
 export const PREVIOUS_RELEASE = '1.0.0' satisfies Release
 
-/** The releases that tests build, oldest first. Only the release run builds the older ones. */
+/**
+ * For the tests of stored data and of the API, and for the one cluster of all versions, oldest first.
+ * Only the release run builds the older ones.
+ */
 export const TESTED_RELEASES: readonly Release[] = IS_RELEASE
   ? (Object.keys(RELEASES) as Release[])
   : [PREVIOUS_RELEASE]
@@ -36,7 +39,7 @@ export const LINKED_RELEASES: readonly Release[] = TESTED_RELEASES.filter(
   (release) => !['0.1.0', '0.2.0', '0.3.0'].includes(release),
 )
 
-/** Those that also have presence, PostgreSQL, and today's protocols of `share` and Socket.IO. */
+/** Those that also store leases in PostgreSQL. */
 export const RECENT_RELEASES: readonly Release[] = LINKED_RELEASES.filter((release) => release !== '0.4.0')
 
 const here = import.meta.dirname

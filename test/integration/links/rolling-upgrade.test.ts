@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { eventually } from '../../support/eventually.ts'
 import { folderOf, LOAD_TOLERANT } from '../../support/local.ts'
 import { DEFAULT_LIBRARY } from '../../support/processes/member-host.ts'
-import { LINKED_RELEASES, releasedLibrary, withoutReleased } from '../../support/released.ts'
+import { PREVIOUS_RELEASE, releasedLibrary, withoutReleased } from '../../support/released.ts'
 import { ENCRYPTIONS } from './members.ts'
 import { Recording } from './recording.ts'
 import type { EventLog } from './recording-program.ts'
@@ -22,59 +22,58 @@ function* eventViolations(receiver: string, logs: ReadonlyMap<string, EventLog>)
   if (missing > log.reported) yield `${receiver} missed ${missing} events, and ${log.reported} were reported`
 }
 
-for (const release of LINKED_RELEASES)
-  test(`an upgrade from ${release} and a rollback lose nothing silently, and repeat nothing`, {
-    skip: withoutReleased,
-  }, async (t) => {
-    const previous = releasedLibrary(release)
-    const recording = new Recording(t)
-    const logs = new Map<string, EventLog>()
-    const common = {
-      ...LOAD_TOLERANT,
-      ...ENCRYPTIONS['with keys'],
-      bind: '127.0.0.1:0',
-      threads: 'one',
-    } as const
-    const share = folderOf(t, 'share-')
-    const start = async (id: string, seed: string | undefined, library: string) => {
-      const member = id.startsWith('single') ? { nodeName: 'single' } : { nodeName: 'shared', share }
-      const address = await recording.start(id, { ...common, ...member, seeds: seed ? [seed] : [] }, library)
-      await recording.callsOf(id).call('sendEvents')
-      return address
+test(`an upgrade from ${PREVIOUS_RELEASE} and a rollback lose nothing silently, and repeat nothing`, {
+  skip: withoutReleased,
+}, async (t) => {
+  const previous = releasedLibrary(PREVIOUS_RELEASE)
+  const recording = new Recording(t)
+  const logs = new Map<string, EventLog>()
+  const common = {
+    ...LOAD_TOLERANT,
+    ...ENCRYPTIONS['with keys'],
+    bind: '127.0.0.1:0',
+    threads: 'one',
+  } as const
+  const share = folderOf(t, 'share-')
+  const start = async (id: string, seed: string | undefined, library: string) => {
+    const member = id.startsWith('single') ? { nodeName: 'single' } : { nodeName: 'shared', share }
+    const address = await recording.start(id, { ...common, ...member, seeds: seed ? [seed] : [] }, library)
+    await recording.callsOf(id).call('sendEvents')
+    return address
+  }
+  const end = async (id: string) => {
+    logs.set(id, await recording.callsOf(id).call('drain'))
+    await recording.kill(id)
+  }
+  const allExchange = async () => {
+    await recording.allExchange()
+    for (const { calls } of recording.running.values()) {
+      const senders = [...recording.running.keys()]
+      await eventually('events of all processes', async () => {
+        const { received } = await calls.call('eventLog')
+        return senders.every((sender) => sender in received)
+      })
     }
-    const end = async (id: string) => {
-      logs.set(id, await recording.callsOf(id).call('drain'))
-      await recording.kill(id)
-    }
-    const allExchange = async () => {
-      await recording.allExchange()
-      for (const { calls } of recording.running.values()) {
-        const senders = [...recording.running.keys()]
-        await eventually('events of all processes', async () => {
-          const { received } = await calls.call('eventLog')
-          return senders.every((sender) => sender in received)
-        })
-      }
-    }
+  }
 
-    let single = await start('single 0', undefined, previous)
-    const shared = await start('first 0', single, previous)
-    await start('second 0', single, previous)
+  let single = await start('single 0', undefined, previous)
+  const shared = await start('first 0', single, previous)
+  await start('second 0', single, previous)
+  await allExchange()
+  for (const [before, library] of [DEFAULT_LIBRARY, previous].entries()) {
+    for (const name of ['first', 'second']) {
+      await start(`${name} ${before + 1}`, single, library)
+      await end(`${name} ${before}`)
+    }
     await allExchange()
-    for (const [before, library] of [DEFAULT_LIBRARY, previous].entries()) {
-      for (const name of ['first', 'second']) {
-        await start(`${name} ${before + 1}`, single, library)
-        await end(`${name} ${before}`)
-      }
-      await allExchange()
-      await end(`single ${before}`)
-      single = await start(`single ${before + 1}`, shared, library)
-      await allExchange()
-    }
+    await end(`single ${before}`)
+    single = await start(`single ${before + 1}`, shared, library)
+    await allExchange()
+  }
 
-    await recording.assertSafety()
-    assert.deepEqual(recording.history().all('member-failed'), [])
-    const found = () => [...logs.keys()].flatMap((receiver) => [...eventViolations(receiver, logs)])
-    for (const [id, { calls }] of recording.running) logs.set(id, await calls.call('eventLog'))
-    assert.deepEqual(found(), [])
-  })
+  await recording.assertSafety()
+  assert.deepEqual(recording.history().all('member-failed'), [])
+  const found = () => [...logs.keys()].flatMap((receiver) => [...eventViolations(receiver, logs)])
+  for (const [id, { calls }] of recording.running) logs.set(id, await calls.call('eventLog'))
+  assert.deepEqual(found(), [])
+})

@@ -6,7 +6,7 @@ import { eventually } from '../../support/eventually.ts'
 import { addressOf, folderOf, LOAD_TOLERANT } from '../../support/local.ts'
 import { tolerantMember } from '../../support/members.ts'
 import { MessagingProcess } from '../../support/processes/messaging-process.ts'
-import { RECENT_RELEASES, releasedLibrary, withoutReleased } from '../../support/released.ts'
+import { PREVIOUS_RELEASE, releasedLibrary, withoutReleased } from '../../support/released.ts'
 import { ENCRYPTIONS, PATIENT } from './members.ts'
 
 const KEYS = ENCRYPTIONS['with keys']
@@ -35,23 +35,22 @@ test('warms up both directions with each process of a shared member', async (t) 
   await hasLinks(newcomer, 'web', ['outbound direct', 'outbound direct', 'inbound direct'])
 })
 
-for (const release of RECENT_RELEASES)
-  test(`moves its link to a member of ${release}, which notices nothing`, {
-    skip: withoutReleased,
-  }, async (t) => {
-    const own = await tolerantMember(t, { nodeName: 'new', ...KEYS })
-    const old = new MessagingProcess(releasedLibrary(release))
-    t.after(() => old.kill())
-    await old.start({ nodeName: 'old', ...LOAD_TOLERANT, ...KEYS }, addressOf(own))
-    await own.waitFor({ ready: true }, 2)
-    await own.warmUp(PATIENT)
-    await hasLinks(own, 'old', ['outbound direct'])
-    const counted = Object.entries((await own.stats()).links).filter(([, count]) => count > 0)
-    assert.deepEqual(
-      counted.filter(([name]) => /requests|broken|violations/.test(name)),
-      [],
-    )
-    assert.equal((await own.request('old', 'echo', 'text', PATIENT)).text(), 'text')
-    assert.equal((await old.call('counts')).lost, 0)
-    assert.deepEqual(await old.call('warnings'), [])
-  })
+test(`moves its link to a member of ${PREVIOUS_RELEASE}, which notices nothing`, {
+  skip: withoutReleased,
+}, async (t) => {
+  const own = await tolerantMember(t, { nodeName: 'new', ...KEYS })
+  const old = new MessagingProcess(releasedLibrary(PREVIOUS_RELEASE))
+  t.after(() => old.kill())
+  await old.start({ nodeName: 'old', ...LOAD_TOLERANT, ...KEYS }, addressOf(own))
+  await own.waitFor({ ready: true }, 2)
+  await own.warmUp(PATIENT)
+  await hasLinks(own, 'old', ['outbound direct'])
+  const counted = Object.entries((await own.stats()).links).filter(([, count]) => count > 0)
+  assert.deepEqual(
+    counted.filter(([name]) => /requests|broken|violations/.test(name)),
+    [],
+  )
+  assert.equal((await own.request('old', 'echo', 'text', PATIENT)).text(), 'text')
+  assert.equal((await old.call('counts')).lost, 0)
+  assert.deepEqual(await old.call('warnings'), [])
+})

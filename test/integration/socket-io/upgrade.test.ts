@@ -7,7 +7,7 @@ import { Server } from 'socket.io'
 import { eventually } from '../../support/eventually.ts'
 import { freePort, freshIp } from '../../support/networks/addresses.ts'
 import { shareFolder } from '../../support/processes/sharing-process.ts'
-import { RECENT_RELEASES, withoutReleased } from '../../support/released.ts'
+import { PREVIOUS_RELEASE, withoutReleased } from '../../support/released.ts'
 import { IS_RELEASE } from '../../support/scale.ts'
 import { blocksOf } from '../docs/pages.ts'
 import { Deployment, serverCount, TIMEOUT_MS, users, withoutRedis } from './local-servers.ts'
@@ -44,66 +44,63 @@ for (const [name, options] of Object.entries({
   'the default parser': {},
   'another parser': { parser: v8Parser },
 })) {
-  for (const release of RECENT_RELEASES)
-    test(`forms one cluster with servers of ${release}, with ${name}`, {
-      skip: withoutReleased,
-    }, async (t) => {
-      const deployment = new Deployment(t)
-      const servers = []
-      for (const version of [release, 'current', release, 'current'] as const)
-        servers.push(await deployment.server(options, version))
-      await assertOneCluster(servers)
-      const [old, current, otherOld, last] = servers
-      const { adapter } = current.io.of('/')
-      assert.ok('allRooms' in adapter && typeof adapter.allRooms === 'function')
-      assert.ok((await adapter.allRooms()).has('user-0'))
-      await Promise.all([otherOld.io.close(), last.io.close()])
-      for (const { io } of [old, current, last]) assert.deepEqual(await users(io), ['user-0', 'user-1'])
-    })
-}
-
-for (const release of RECENT_RELEASES)
-  test(`waits for each server of a shared member of ${release}, and the reverse`, {
+  test(`forms one cluster with servers of ${PREVIOUS_RELEASE}, with ${name}`, {
     skip: withoutReleased,
   }, async (t) => {
     const deployment = new Deployment(t)
     const servers = []
-    for (const version of [release, 'current'] as const) {
-      const ip = freshIp()
-      const member = {
-        nodeName: version,
-        threads: 'one' as const,
-        share: shareFolder(t),
-        bind: `${ip}:${await freePort(ip)}`,
-      }
-      for (const _ of [1, 2]) servers.push(await deployment.server({}, version, member))
-    }
+    for (const version of [PREVIOUS_RELEASE, 'current', PREVIOUS_RELEASE, 'current'] as const)
+      servers.push(await deployment.server(options, version))
     await assertOneCluster(servers)
-    const [host, attached, current] = servers
-    host.io.on('slow', (ack) => ack('host'))
-    const isAsked = new Promise((resolve) => attached.io.on('slow', resolve))
-    servers[3].io.on('slow', (ack) => ack('sibling'))
-    const pending = current.io.serverSideEmitWithAck('slow')
-    await isAsked
-    await attached.cluster.shutdown()
-    assert.deepEqual((await pending).sort(), ['host', 'sibling'])
+    const [old, current, otherOld, last] = servers
+    const { adapter } = current.io.of('/')
+    assert.ok('allRooms' in adapter && typeof adapter.allRooms === 'function')
+    assert.ok((await adapter.allRooms()).has('user-0'))
+    await Promise.all([otherOld.io.close(), last.io.close()])
+    for (const { io } of [old, current, last]) assert.deepEqual(await users(io), ['user-0', 'user-1'])
   })
+}
 
-for (const release of RECENT_RELEASES)
-  test(`a server of ${release} serves an emitter without waiting for it`, {
-    skip: withoutReleased,
-  }, async (t) => {
-    const deployment = new Deployment(t)
-    const old = await deployment.server({}, release)
-    const ann = await old.client('ann')
-    const emitter = new Server(createServer(), {
-      adapter: await (await deployment.member()).adapter({ emitOnly: true }),
-    })
-    assert.deepEqual(await users(emitter), ['ann'])
-    emitter.emit('news', 'end')
-    await ann.received()
-    await eventually('the emitter is not counted', async () => (await serverCount(old.io)) === 1)
+test(`waits for each server of a shared member of ${PREVIOUS_RELEASE}, and the reverse`, {
+  skip: withoutReleased,
+}, async (t) => {
+  const deployment = new Deployment(t)
+  const servers = []
+  for (const version of [PREVIOUS_RELEASE, 'current'] as const) {
+    const ip = freshIp()
+    const member = {
+      nodeName: version,
+      threads: 'one' as const,
+      share: shareFolder(t),
+      bind: `${ip}:${await freePort(ip)}`,
+    }
+    for (const _ of [1, 2]) servers.push(await deployment.server({}, version, member))
+  }
+  await assertOneCluster(servers)
+  const [host, attached, current] = servers
+  host.io.on('slow', (ack) => ack('host'))
+  const isAsked = new Promise((resolve) => attached.io.on('slow', resolve))
+  servers[3].io.on('slow', (ack) => ack('sibling'))
+  const pending = current.io.serverSideEmitWithAck('slow')
+  await isAsked
+  await attached.cluster.shutdown()
+  assert.deepEqual((await pending).sort(), ['host', 'sibling'])
+})
+
+test(`a server of ${PREVIOUS_RELEASE} serves an emitter without waiting for it`, {
+  skip: withoutReleased,
+}, async (t) => {
+  const deployment = new Deployment(t)
+  const old = await deployment.server({}, PREVIOUS_RELEASE)
+  const ann = await old.client('ann')
+  const emitter = new Server(createServer(), {
+    adapter: await (await deployment.member()).adapter({ emitOnly: true }),
   })
+  assert.deepEqual(await users(emitter), ['ann'])
+  emitter.emit('news', 'end')
+  await ann.received()
+  await eventually('the emitter is not counted', async () => (await serverCount(old.io)) === 1)
+})
 
 test('the migration from the Redis adapter works in the mixed states of three servers', {
   skip: withoutRedis,

@@ -60,12 +60,7 @@ async function work(name: string, { token, check, write }: Term): Promise<void> 
 
 async function compete(name: string): Promise<never> {
   for (;;) {
-    await store
-      .lead(name, (term) => work(name, term), { ttl })
-      .catch((error: unknown) => {
-        // Releases up to 0.8.0 give up at a rotation.
-        if (released === undefined) throw error
-      })
+    await store.lead(name, (term) => work(name, term), { ttl })
     await sleep(1_000)
   }
 }

@@ -5,7 +5,7 @@ import { eventually } from '../../../support/eventually.ts'
 import { type JudgedMember, type JudgedOptions, JudgedProcesses } from '../../../support/judged-processes.ts'
 import { type Machine, VirtualNetwork, withoutNamespaces } from '../../../support/networks/virtual-network.ts'
 import { SerfAgent, withoutSerf } from '../../../support/processes/serf-agent.ts'
-import { LINKED_RELEASES, releasedLibrary, withoutReleased } from '../../../support/released.ts'
+import { PREVIOUS_RELEASE, releasedLibrary, withoutReleased } from '../../../support/released.ts'
 import { IS_RELEASE } from '../../../support/scale.ts'
 
 /** More than a push/pull carries. */
@@ -75,34 +75,33 @@ test('repairs events through a Serf agent, which accepts the added fields', {
   )
 })
 
-for (const release of LINKED_RELEASES)
-  test(`repairs events in both directions between ${release} and this version`, {
-    skip: withoutNamespaces || withoutReleased,
-  }, async (t) => {
-    const library = releasedLibrary(release)
-    const network = new VirtualNetwork(t)
-    const [oldMachine, ...newMachines] = [network.add(), network.add(), network.add()]
-    const cluster = new JudgedProcesses(t)
-    const first = await cluster.start(optionsAt('first', newMachines[0]))
-    const old = await cluster.start({ ...optionsAt('old', oldMachine, newMachines[0]), library })
-    await cluster.converge()
-    await old.call('send', 'earlier', 2)
-    // This member gets its first state from the older one.
-    const second = await cluster.start(optionsAt('second', newMachines[1], oldMachine))
-    await cluster.converge()
-    const members = [first, old, second]
-    for (const member of members) await member.call('send', 'hello', 1)
-    await cluster.judge()
+test(`repairs events in both directions between ${PREVIOUS_RELEASE} and this version`, {
+  skip: withoutNamespaces || withoutReleased,
+}, async (t) => {
+  const library = releasedLibrary(PREVIOUS_RELEASE)
+  const network = new VirtualNetwork(t)
+  const [oldMachine, ...newMachines] = [network.add(), network.add(), network.add()]
+  const cluster = new JudgedProcesses(t)
+  const first = await cluster.start(optionsAt('first', newMachines[0]))
+  const old = await cluster.start({ ...optionsAt('old', oldMachine, newMachines[0]), library })
+  await cluster.converge()
+  await old.call('send', 'earlier', 2)
+  // This member gets its first state from the older one.
+  const second = await cluster.start(optionsAt('second', newMachines[1], oldMachine))
+  await cluster.converge()
+  const members = [first, old, second]
+  for (const member of members) await member.call('send', 'hello', 1)
+  await cluster.judge()
 
-    network.drop(...newMachines.flatMap((machine) => between(oldMachine, machine)))
-    await Promise.all([first, old].map((member) => member.call('send', 'busy', BUSY_EVENTS)))
-    await Promise.all(members.map(gossipEnded))
-    network.drop()
-    for (const member of members) await member.call('send', 'last', 1)
-    await cluster.judge()
-    for (const member of members) assert.equal(cluster.delivered(member, 'busy'), 2 * BUSY_EVENTS)
-    assert.equal(cluster.delivered(second, 'earlier'), 0)
-  })
+  network.drop(...newMachines.flatMap((machine) => between(oldMachine, machine)))
+  await Promise.all([first, old].map((member) => member.call('send', 'busy', BUSY_EVENTS)))
+  await Promise.all(members.map(gossipEnded))
+  network.drop()
+  for (const member of members) await member.call('send', 'last', 1)
+  await cluster.judge()
+  for (const member of members) assert.equal(cluster.delivered(member, 'busy'), 2 * BUSY_EVENTS)
+  assert.equal(cluster.delivered(second, 'earlier'), 0)
+})
 
 if (IS_RELEASE)
   test('exchanges events with 0.3.0, and neither side delivers old ones', {

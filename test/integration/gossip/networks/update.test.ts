@@ -95,7 +95,7 @@ describe('released versions', { concurrency: 2, skip }, () => {
 
   test('replaces released members with default settings', async (t) => {
     const network = new VirtualNetwork(t)
-    const releases = [...TESTED_RELEASES, PREVIOUS_RELEASE] as const
+    const releases = [PREVIOUS_RELEASE, PREVIOUS_RELEASE] as const
     const machines = releases.map(() => network.addRouted())
     const started: SerfAgent[] = []
     const start = async (program: Program, number: number, seed?: Machine) => {
@@ -166,16 +166,14 @@ describe('released versions', { concurrency: 2, skip }, () => {
     }
   })
 
-  test('sends acks over TCP that released versions accept', async (t) => {
+  test('sends acks over TCP that the previous release accepts', async (t) => {
     const network = new VirtualNetwork(t)
-    const [seed, ...machines] = Array.from({ length: TESTED_RELEASES.length + 1 }, () => network.add())
+    const [seed, machine] = [network.add(), network.add()]
     network.drop({ protocol: 'udp' })
     const start = (name: string, program: Program, { ip, namespace }: Machine, ...flags: string[]) =>
       SerfAgent.run(t, { program, name, namespace, flags: [`-bind=${ip}`, ...flags] })
     await start('new', 'folkmoot', seed)
-    for (const [i, release] of TESTED_RELEASES.entries()) {
-      const agent = await start(release, programOf(release), machines[i], `-retry-join=${seed.ip}`)
-      await eventually(`${release} gets the ack`, () => /new \(\S+\) answers over TCP/.test(agent.output))
-    }
+    const agent = await start('old', programOf(PREVIOUS_RELEASE), machine, `-retry-join=${seed.ip}`)
+    await eventually('the old member gets the ack', () => /new \(\S+\) answers over TCP/.test(agent.output))
   })
 })

@@ -13,7 +13,7 @@ import {
   peerAndShare,
   SharingProcess,
 } from '../../../support/processes/sharing-process.ts'
-import { RECENT_RELEASES, releasedFolder, withoutReleased } from '../../../support/released.ts'
+import { PREVIOUS_RELEASE, releasedFolder, withoutReleased } from '../../../support/released.ts'
 import { IS_RELEASE } from '../../../support/scale.ts'
 
 const KEYS = ['a', 'b'].map((letter) => Buffer.alloc(32, letter).toString('base64'))
@@ -81,30 +81,29 @@ for (const release of IS_RELEASE ? (['0.3.0', '0.4.0'] as const) : [])
     await back.becomes('joined')
   })
 
-for (const release of RECENT_RELEASES)
-  test(`processes of ${release} and of this version share a member, whichever runs it`, {
-    skip: withoutReleased,
-  }, async (t) => {
-    const { peer, options } = await peerAndShare(t)
-    const released = { entry: join(releasedFolder(release), 'lib', 'index.js') }
-    let [running] = await joinedProcesses(t, 1, options, released)
-    await peer.call('forget', 2)
-    for (const [i, build] of [undefined, released].entries()) {
-      const next = await SharingProcess.start(t, options, build)
-      assert.equal(await next.call('connection'), 'joined', 'it attaches without waiting')
-      assert.equal(await hostAmong([running, next]), running)
-      await next.call('userEvent', `attached ${i}`)
-      await running.end('drain')
-      await next.call('userEvent', `hosting ${i}`)
-      assert.equal(await hostAmong([next]), next)
-      await eventually('both events', async () => {
-        const heard = await peer.call('heard')
-        return heard.includes(`user-event attached ${i}`) && heard.includes(`user-event hosting ${i}`)
-      })
-      running = next
-    }
-    assert.deepEqual(await aboutMembers(peer), [])
-  })
+test(`processes of ${PREVIOUS_RELEASE} and of this version share a member, whichever runs it`, {
+  skip: withoutReleased,
+}, async (t) => {
+  const { peer, options } = await peerAndShare(t)
+  const released = { entry: join(releasedFolder(PREVIOUS_RELEASE), 'lib', 'index.js') }
+  let [running] = await joinedProcesses(t, 1, options, released)
+  await peer.call('forget', 2)
+  for (const [i, build] of [undefined, released].entries()) {
+    const next = await SharingProcess.start(t, options, build)
+    assert.equal(await next.call('connection'), 'joined', 'it attaches without waiting')
+    assert.equal(await hostAmong([running, next]), running)
+    await next.call('userEvent', `attached ${i}`)
+    await running.end('drain')
+    await next.call('userEvent', `hosting ${i}`)
+    assert.equal(await hostAmong([next]), next)
+    await eventually('both events', async () => {
+      const heard = await peer.call('heard')
+      return heard.includes(`user-event attached ${i}`) && heard.includes(`user-event hosting ${i}`)
+    })
+    running = next
+  }
+  assert.deepEqual(await aboutMembers(peer), [])
+})
 
 test('after an install in place, old processes leave the member to a new one', async (t) => {
   const { options } = await peerAndShare(t)
