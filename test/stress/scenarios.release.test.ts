@@ -20,7 +20,7 @@ interface ShortRun {
   timedRules?: RegExp
 }
 
-/** Other tests play these: `short-mix.test.ts`, `size.test.ts`, and those in `overload/` and `tools/comparison/`. */
+/** These have tests of their own, except `regressions`, whose rows `npm run compare` plays on request. */
 const PLAYED_ELSEWHERE = ['mix', 'overload', 'container', 'regressions', 'size']
 
 /** Each is long enough for its faults to have an effect. Rules about slow leaks need far longer. */

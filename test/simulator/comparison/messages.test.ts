@@ -10,7 +10,7 @@ const histories = Object.keys(PROGRAMS).flatMap((program) => [
 
 testSample(Object.fromEntries(histories), {
   // Without this, a drain does not wait for its queues.
-  methods: ['async finishSending() {'],
+  methods: ['async finishSending(isBusy = () => false) {'],
   row: 'messages/pipeline/pause-drain',
   figure: 'lost messages',
 })

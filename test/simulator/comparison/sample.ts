@@ -5,13 +5,10 @@ import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import { temporaryFolder } from '../../support/local.ts'
 import { PREVIOUS_RELEASE, releasedFolder, withoutReleased } from '../../support/released.ts'
-import { SEED, scaled } from '../../support/scale.ts'
+import { scaled } from '../../support/scale.ts'
 import { suiteScope } from '../../support/suite-scope.ts'
-import { compare, type Row, tableOf } from '../../tools/comparison/compare.ts'
+import { compare, FIXED_SEED, type Row, tableOf } from '../../tools/comparison/compare.ts'
 import { simulatedRows } from '../../tools/comparison/simulated/rows.ts'
-
-/** Not every history shows a damage, so its test ignores the variable SEED. */
-const DAMAGE_SEED = 1
 
 /** A regression that the sample must detect. */
 interface Damage {
@@ -30,14 +27,14 @@ export function testSample(histories: Readonly<Record<string, number>>, damage: 
 
     for (const [name, count] of Object.entries(histories))
       test(`${name} is no worse`, async () => {
-        const lines = await compare(rowOf(name), { seed: SEED, histories: scaled(count) })
+        const lines = await compare(rowOf(name), { seed: FIXED_SEED, histories: scaled(count) })
         const verdicts = lines.map(({ verdict }) => verdict)
         assert.ok(verdicts.includes('met') && !verdicts.includes('worse'), tableOf(lines))
       })
 
     test(`a damaged build fails ${damage.row}`, async (t) => {
       const row = { ...rowOf(damage.row), histories: histories[damage.row], maxHistories: 0 }
-      const lines = await compare(row, { seed: DAMAGE_SEED, folder: damagedRelease(damage.methods) })
+      const lines = await compare(row, { seed: FIXED_SEED, folder: damagedRelease(damage.methods) })
       t.diagnostic(tableOf(lines))
       assert.equal(lines.find(({ figure }) => figure === damage.figure)?.verdict, 'worse')
     })

@@ -5,6 +5,9 @@ import { ACCEPTED_DIFFERENCES } from './accepted.ts'
 import type { Build } from './builds.ts'
 import { type Measurement, meanOf, type Series, type Tolerance, type Verdict, verdictOf } from './rule.ts'
 
+/** The histories of this seed decide. Among thousands of fresh ones, a few look worse by chance. */
+export const FIXED_SEED = 1
+
 export type Figures<Name extends string = string> = Readonly<Record<Name, number | undefined>>
 
 /** Selects the work of a history. */

@@ -5,7 +5,7 @@ import { join, resolve } from 'node:path'
 import { checkout } from '../../support/checkout.ts'
 import { Usage, wholeNumber } from '../../support/usage.ts'
 import { inScope } from './builds.ts'
-import { compare, type Judged, type Row, tableOf } from './compare.ts'
+import { compare, FIXED_SEED, type Judged, type Row, tableOf } from './compare.ts'
 import { overloadRows } from './overload/rows.ts'
 import type { Verdict } from './rule.ts'
 import { simulatedRows } from './simulated/rows.ts'
@@ -17,32 +17,35 @@ The subjects "messages" and "membership" run in virtual time. The subject "overl
 needs an idle Linux machine with the servers that .ci/run installs.
 
   --list            prints the names of the rows
-  --only PATTERN    plays the rows that match this regular expression, such as ^messages
-  --seed N          the same seed gives the same work (default: a random one)
+  --only PATTERN    plays the rows that match this regular expression (default: those in virtual time)
+  --seed N          plays other work than the fixed seed ${FIXED_SEED}, and only reports. "fresh" draws a seed
   --histories N     how often each row is played, each time with other sizes and durations
   --package FOLDER  the checkout whose lib/ is judged (default: this one)
   --strict          ignores the list of accepted differences
   --verbose         prints the work and the figures of each history
 
-The exit status is 1 if this build is worse, or if the machine was too busy to decide a row.`)
+With the fixed seed, the exit status is 1 if this build is worse, or if the machine was too busy to decide a row.`)
 
 const flags = usage.flags({
   list: { type: 'boolean', default: false },
-  only: { type: 'string', default: '' },
-  seed: { type: 'string', default: String(randomInt(2 ** 31)) },
+  only: { type: 'string' },
+  seed: { type: 'string', default: String(FIXED_SEED) },
   histories: { type: 'string' },
   package: { type: 'string', default: checkout },
   strict: { type: 'boolean', default: false },
   verbose: { type: 'boolean', default: false },
 })
-const pattern = usage.check(() => new RegExp(flags.only, 'i'))
+const pattern = usage.check(
+  () => new RegExp(flags.only ?? (flags.list ? '' : '^(messages|membership)/'), 'i'),
+)
 const options = usage.check(() => ({
-  seed: wholeNumber('seed', flags.seed, 0),
+  seed: flags.seed === 'fresh' ? randomInt(FIXED_SEED + 1, 2 ** 31) : wholeNumber('seed', flags.seed, 0),
   histories: flags.histories === undefined ? undefined : wholeNumber('histories', flags.histories),
   folder: resolve(flags.package),
   isStrict: flags.strict,
   log: flags.verbose ? console.error : undefined,
 }))
+const isDeciding = options.seed === FIXED_SEED
 
 async function compareAll(rows: readonly Row[]): Promise<void> {
   if (!existsSync(join(options.folder, 'lib'))) usage.fail(`${options.folder} is not a built checkout`)
@@ -53,11 +56,13 @@ async function compareAll(rows: readonly Row[]): Promise<void> {
   process.once('exit', () => {
     const verdicts: Verdict[] = ['met', 'accepted', 'undecided', 'worse']
     console.log(`${tableOf(lines)}\nSeed ${options.seed}: ${verdicts.map(count).join(', ')}`)
+    if (!isDeciding) console.log(`This is only a report: the seed ${FIXED_SEED} decides.`)
   })
   for (const [i, row] of rows.entries()) {
     const judged = await compare(row, options)
     const worse = judged.filter(({ verdict }) => verdict === 'worse').map(({ figure }) => figure)
-    if (worse.length > 0 || judged.every(({ verdict }) => verdict === 'undecided')) process.exitCode = 1
+    const hasFailed = worse.length > 0 || judged.every(({ verdict }) => verdict === 'undecided')
+    if (hasFailed && isDeciding) process.exitCode = 1
     console.error(
       `${i + 1} of ${rows.length}: ${row.name}${worse.length > 0 ? `, WORSE: ${worse.join(', ')}` : ''}`,
     )

@@ -1,4 +1,4 @@
-/** The part of the subject `overload` that a busy machine can decide, for the release run and the scenario `regressions`. */
+/** The part of the subject `overload` that a busy machine can decide, for the scenario `regressions`. */
 import { inScope } from '../builds.ts'
 import { type CompareOptions, compare, type Judged, type Row } from '../compare.ts'
 import { NEEDLESS_FAILURES, overloadRows } from './rows.ts'

@@ -21,7 +21,7 @@ interface History {
   readonly pauseMs: number
   /** Messages with a lower number may have been on their way to a process that was killed. */
   firstSafeId: number
-  drain?: { isDone: boolean; durationMs: number }
+  drain?: { isDone: boolean; isLate: boolean; durationMs: number }
 }
 
 async function pause({ sim, work, workMs, pauseMs }: History): Promise<void> {
@@ -49,7 +49,7 @@ async function drain(history: History, position: number): Promise<void> {
   work.drainingMember = node.name
   const startedAt = sim.now
   const { how } = await sim.settled(node.cluster.drain())
-  history.drain = { isDone: how === 'done', durationMs: sim.now - startedAt }
+  history.drain = { isDone: how === 'done', isLate: how === 'deadline', durationMs: sim.now - startedAt }
   await sim.settled(node.cluster.shutdown())
   node.kill()
 }
@@ -114,7 +114,7 @@ export async function playMessages(
     const isSlowConsumer = sizes.handlerMs >= SLOW_CONSUMER.handlerMs || pausedMs >= SLOW_CONSUMER.pauseMs
     const figures = {
       [isSlowConsumer ? 'messages lost with a slow consumer' : 'lost messages']: lost,
-      'lost although the drain was done': history.drain?.isDone ? lostBeforeLeave : undefined,
+      'lost although the drain was done': history.drain?.isDone ? lostBeforeLeave : 0,
       'lost in the kill': lostInKill,
       'handled messages': work.handled,
       // A build that loses messages has less to do, so its time and its queue are no measure.
@@ -126,7 +126,13 @@ export async function playMessages(
         lost === 0 ? peakBytes / 2 ** 20 : undefined,
     }
     const drawn = Object.entries({ ...sizes, pauseMs }).map((entry) => entry.join(' '))
-    return { work: drawn.join(', '), figures }
+    // Such a consumer loses whatever is queued, so a build only has to report the loss.
+    const isCutOff = DISTURBANCES[disturbance].includes(drainConsumer) && history.drain?.isLate && lost > 0
+    return {
+      work: drawn.join(', '),
+      figures,
+      unbounded: isCutOff ? ['messages lost with a slow consumer'] : [],
+    }
   } finally {
     await sim.end()
   }

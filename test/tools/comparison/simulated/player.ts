@@ -7,6 +7,8 @@ import { playMessages } from './messages.ts'
 export interface Played {
   readonly work: string
   readonly figures: Figures
+  /** The figures that set no bound in this history, if this build is the baseline. */
+  readonly unbounded?: readonly string[]
 }
 
 const controls = {

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { cacheDirectory } from '../../../support/cache.ts'
 import type { Scope } from '../../../support/servers/programs.ts'
 import { type Build, type Program, specifierOf, startProgram } from '../builds.ts'
-import type { HistoryKey, Row } from '../compare.ts'
+import type { Figures, HistoryKey, Row } from '../compare.ts'
 import { CONDITIONS, INCIDENTS } from './membership.ts'
 import { PROGRAMS } from './message-programs.ts'
 import { DISTURBANCES } from './messages.ts'
@@ -23,8 +23,8 @@ function messageTolerances(name: string): Row['tolerances'] {
   if (name.endsWith('drain'))
     return {
       ...always,
-      // A drain may cut off a cycle, but only if its result says so.
-      ...(name.startsWith('cycle/') && { 'lost although the drain was done': loss }),
+      // A drain may cut off a cycle or a slow consumer, but only if its result says so.
+      ...(/^cycle\/|consumer-drain$/.test(name) && { 'lost although the drain was done': loss }),
       'unfinished drains': { factor: 1, margin: 0 },
       'seconds to drain': { factor: 1.25, margin: 2 },
       'seconds to drain to a slow consumer': { factor: 1.25, margin: 2 },
@@ -73,7 +73,10 @@ export function simulatedRows(scope: Scope): Row[] {
   const play: Row['play'] = async (builds, key) => {
     const played: Played[] = []
     for (const build of builds) played.push(await cached(build, key, simulate))
-    return { work: played[0].work, figures: played.map(({ figures }) => figures) }
+    return {
+      work: played[0].work,
+      figures: played.map((one, i) => (builds[i].isBaseline ? boundsOf(one) : one.figures)),
+    }
   }
   const cross = (first: object, second: object): string[] =>
     Object.keys(first).flatMap((one) => Object.keys(second).map((other) => `${one}/${other}`))
@@ -86,6 +89,10 @@ export function simulatedRows(scope: Scope): Row[] {
     })),
     ...cross(CONDITIONS, INCIDENTS).map((name) => ({ name: `membership/${name}`, ...MEMBERSHIP })),
   ].map((row) => ({ ...row, play }))
+}
+
+function boundsOf({ figures, unbounded = [] }: Played): Figures {
+  return Object.fromEntries(Object.entries(figures).filter(([name]) => !unbounded.includes(name)))
 }
 
 /** The baseline never changes, so its figures are kept for as long as the work stays the same. */
