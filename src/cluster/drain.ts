@@ -1,7 +1,7 @@
 /**
  * The steps of a drain, its result and its warning.
  *
- *     drain()   tag `draining` -> seen by all, or 5 s -> `until` -> open queries, handlers, loops and jobs
+ *     drain()   tag and frame `draining` -> seen by all, or 5 s -> `until` -> the work of `pending-work.ts`
  *               -> leave -> work that peers have queued meanwhile -> confirmation of all that was published
  *
  * The deadline bounds every step except the leave. Work that is still unfinished is then cut off.
@@ -18,8 +18,9 @@ import type { Listeners } from './events/listeners.ts'
 import type { Jobs } from './jobs.ts'
 import type { ClusterLog } from './log.ts'
 import type { OwnTags } from './own-tags.ts'
+import { describeBusy, type PendingWork, pendingWork } from './pending-work.ts'
 import { ReaderWatch } from './reader-watch.ts'
-import { abandonedWork, describeLateJobs, pendingWork } from './unfinished-work.ts'
+import { abandonedWork, describeLateJobs, describeRunningLoops } from './unfinished-work.ts'
 
 export interface DrainOptions {
   /**
@@ -85,18 +86,13 @@ export interface DrainContext {
 /** What a drain shares with the leave and the shutdown. */
 interface DrainOwner {
   readonly jobs: Jobs
+  readonly retries: Jobs
   /** The drain aborts it when it is over. An earlier abort rejects the drain. */
   readonly over: AbortController
   leave(): Promise<{ told: number }>
   cutWork(): Promise<void>
-  warn(text: string): Promise<void>
-}
-
-/** The deadline of a drain. */
-interface Deadline {
-  readonly passed: Promise<'passed'>
-  /** Aborted when the drain is over. */
-  readonly signal: AbortSignal
+  /** `isComplete`: it names all unfinished work, so the shutdown need not warn. */
+  warn(text: string, isComplete: boolean): Promise<void>
 }
 
 /** What the warning of a drain says about its result. */
@@ -106,6 +102,7 @@ interface Causes {
   readonly lateJobs: readonly string[]
   /** The messages that may be missing. */
   readonly losses: readonly string[]
+  readonly runningLoops: string
 }
 
 export class Drain {
@@ -122,7 +119,6 @@ export class Drain {
     const { actorClient, mainThread, links, handlers, listeners, ownTags } = this.#context
     const { signal } = this.#owner.over
     const passed = mainThread.sleep(milliseconds, signal).then((): 'passed' => 'passed')
-    const deadline = { passed, signal }
     const startedAt = mainThread.now()
     const endsAt = mainThread.date() + milliseconds
     const readers = new ReaderWatch(
@@ -130,6 +126,9 @@ export class Drain {
       mainThread.now,
       milliseconds,
     )
+    const { jobs, retries } = this.#owner
+    const sources = { ...this.#context, readers, jobs, retries, signal }
+    const [beforeLeave, afterLeave] = [pendingWork(sources, false), pendingWork(sources, true)]
     const stoppedHandlers: string[] = []
     handlers.onDiscarded = (name) => stoppedHandlers.push(name)
     links.ending.onDrain(milliseconds)
@@ -144,22 +143,22 @@ export class Drain {
     ])
       promise.catch(() => undefined)
     try {
-      await Promise.race([this.#tagSeen(published, milliseconds, signal), passed])
+      await Promise.race([this.#drainSeen(published, milliseconds, signal), passed])
       await this.#connectionsAccepted(Math.min(TURNS_BEFORE_UNTIL.within, (endsAt - mainThread.date()) / 2))
       const ofUntil = await Promise.race([outcomeOf(until), passed.then(() => outcome('deadline'))])
       const isUntilLate = ofUntil.how === 'deadline'
-      const wasInTime = !isUntilLate && (await this.#workDone('present', readers, deadline))
+      const wasInTime = !isUntilLate && (await this.#workDone(beforeLeave, false, passed))
       // Work that has missed the deadline can still end during the leave.
-      let pending = wasInTime ? [] : pendingWork(this.#context, readers.busy)
-      const lateJobs = this.#owner.jobs.names
+      let pending = wasInTime ? [] : describeBusy(beforeLeave)
+      const lateJobs = jobs.names
       const isPublished = await Promise.race([published, passed.then(() => false)])
       await Promise.race([dialsArrived, passed])
       const { told } = await this.#owner.leave()
       // Peers may have sent queries until they knew of the leave.
-      const isFinished = await this.#workDone('all', readers, deadline)
-      if (wasInTime && !isFinished) pending = pendingWork(this.#context, readers.busy)
+      const isFinished = await this.#workDone(afterLeave, true, passed)
+      if (wasInTime && !isFinished) pending = describeBusy(afterLeave)
       const isUnreachable =
-        links.ending.waitsOnlyForUnreachable && handlers.isIdle && readers.busy.length === 0
+        links.ending.waitsOnlyForUnreachable && afterLeave.every((work) => work.isOutgoing || !work.isBusy())
       if (!isFinished) await this.#owner.cutWork()
       const losses = abandonedWork(readers.unfinished, stoppedHandlers)
       if (links.ending.mayLackSince(startedAt)) losses.unshift(links.ending.describeLossesSince(startedAt))
@@ -167,7 +166,13 @@ export class Drain {
       const { error } = ofUntil
       const how = resultOf(ofUntil.how, isLate, !isFinished || losses.length > 0)
       if (isUntilLate) pending.unshift('until')
-      if (how !== 'done') await this.#owner.warn(drainWarning(how, error, { pending, lateJobs, losses }))
+      const runningLoops = describeRunningLoops(
+        readers.running.filter((one) => isFinished || !readers.busy.includes(one)),
+      )
+      if (how !== 'done')
+        await this.#owner.warn(drainWarning(how, error, { pending, lateJobs, losses, runningLoops }), true)
+      else if (runningLoops !== '')
+        await this.#owner.warn(`drain: the result is "done". ${runningLoops}`, false)
       return { how, error, isPublished, told }
     } catch (error) {
       throw signal.aborted ? actorClient.closed('drain') : error
@@ -178,16 +183,17 @@ export class Drain {
     }
   }
 
-  /** Resolves when every live member sees the tag, or has had its time. */
-  async #tagSeen(published: Promise<boolean>, deadline: number, signal: AbortSignal): Promise<void> {
-    const { actorClient, mainThread, log } = this.#context
+  /** Resolves when every live member sees the tag and every caller has read the frame, or they have had their time. */
+  async #drainSeen(published: Promise<boolean>, deadline: number, signal: AbortSignal): Promise<void> {
+    const { actorClient, mainThread, links, log } = this.#context
     const { min, max, shareOfDeadline } = TAG_TIMEOUT_MS
     const timeout = Math.max(min, Math.min(max, deadline * shareOfDeadline))
+    const announced = links.ending.announceDrain(timeout)
     const seen = actorClient.ask('drain', { type: 'tell-tags' })
     const unpublished = published.then((isPublished) => (isPublished ? seen : { told: 0 }))
     try {
       const reply = await Promise.race([seen, unpublished, mainThread.sleep(timeout, signal)])
-      if (reply === undefined)
+      if (reply === undefined || !(await announced))
         log.showWarning(
           `drain: a member has not confirmed the drain within ${timeout} ms, and may still send work`,
         )
@@ -215,30 +221,21 @@ export class Drain {
       await new Promise<void>((resolve) => mainThread.defer(resolve))
   }
 
-  /**
-   * Waits for the work that is `present` before the leave, or for `all` that is still to be received or
-   * sent after it. Resolves with false if the deadline passes first.
-   */
+  /** Resolves with false if the deadline passes first. */
   async #workDone(
-    which: 'present' | 'all',
-    readers: ReaderWatch,
-    { passed, signal }: Deadline,
+    list: readonly PendingWork[],
+    hasLeft: boolean,
+    passed: Promise<unknown>,
   ): Promise<boolean> {
-    const { listeners, handlers, links, mainThread } = this.#context
-    const hasLeft = which === 'all'
-    const answers = listeners.openQueries
-      .filter(({ state }) => !hasLeft || state === 'running')
-      .map(({ query, over }) =>
-        Promise.race([over, mainThread.sleep(Math.max(0, query.deadline - mainThread.date()), signal)]),
-      )
-    const isReading = (): boolean =>
-      readers.poll(which) || (hasLeft && (listeners.hasQueuedEvents || handlers.namesWithMessages.length > 0))
-    const messages = hasLeft ? links.ending.finishReceiving() : links.ending.handled(isReading)
-    if (answers.length === 0 && handlers.isIdle && this.#owner.jobs.isIdle && !links.isActive && !isReading())
-      return true
-    const done = Promise.all([handlers.settled(), this.#owner.jobs.ended(), messages, ...answers])
+    const { links } = this.#context
+    // Every entry is polled, since `ReaderWatch` measures time by its polls.
+    const isHeld = (): boolean => list.filter((work) => work.holdsDrain?.()).length > 0
+    const done = Promise.all(list.map((work) => work.ended?.()))
+    if (!links.isActive && !list.some((work) => work.isBusy())) return true
     // Any of that work can publish.
-    const sent = hasLeft ? done.then(() => links.ending.finishSending(isReading)) : done
+    const sent = hasLeft
+      ? done.then(() => links.ending.finishSending(isHeld))
+      : Promise.all([done, links.ending.until(() => !isHeld())])
     return Promise.race([sent.then(() => true), passed.then(() => false)])
   }
 }
@@ -278,7 +275,7 @@ function resultOf(ofUntil: Drained['how'], isLate: boolean, mayLackMessages: boo
 }
 
 function drainWarning(how: keyof typeof PROBLEMS, error: unknown, causes: Causes): string {
-  const { pending, lateJobs, losses } = causes
+  const { pending, lateJobs, losses, runningLoops } = causes
   const problem = how === 'undelivered' && losses.length > 0 ? losses.join('; ') : PROBLEMS[how]
   return [
     `drain: the result is "${how}": ${problem}${how === 'failed' ? `: ${messageOf(error)}` : ''}`,
@@ -286,6 +283,7 @@ function drainWarning(how: keyof typeof PROBLEMS, error: unknown, causes: Causes
     describeLateJobs(lateJobs),
     // The shutdown does not warn after a drain that has, so every result names the losses.
     how === 'undelivered' || losses.length === 0 ? '' : `In addition, ${losses.join('; ')}`,
+    runningLoops,
   ]
     .filter((sentence) => sentence !== '')
     .join('. ')

@@ -1,4 +1,4 @@
-/** The work of add-ons that a drain or a leave waits for: a leader's job, and the release of its lock. */
+/** Promises that a drain or a leave waits for, such as a leader's job with the release of its lock. */
 import type { Job } from './internals.ts'
 
 export class Jobs {

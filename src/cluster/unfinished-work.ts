@@ -3,7 +3,6 @@ import type { Links } from '../links/links.ts'
 import type { MessageReader } from '../util/async-queue.ts'
 import { printable } from '../util/printable.ts'
 import type { Handlers } from './events/handler-threads.ts'
-import type { Listeners } from './events/listeners.ts'
 
 /** Of each kind of work, a warning has this many names, and counts the others. */
 const MAX_NAMES = 3
@@ -13,40 +12,6 @@ const MAX_NAME_CHARS = 64
 interface Parts {
   readonly links: Links
   readonly handlers: Handlers
-  readonly listeners: Listeners
-}
-
-/** What a drain is waiting for, other than `until` and jobs. */
-export function pendingWork(
-  { links, handlers, listeners }: Parts,
-  readers: readonly MessageReader[],
-): string[] {
-  const { sender, receiver, memory } = links
-  const queries = listeners.openQueries.filter(({ state }) => state === 'running')
-  const requests = sender.requests.values().map(({ call }) => `${quote(call.topic)} to ${quote(call.member)}`)
-  for (const { topic } of sender.pausedCalls) requests.push(`${quote(topic)} to the owner of a key`)
-  const queues = sender.peers.filter(({ mayReceive, ledger }) => mayReceive && !ledger.isConfirmed)
-  const inbound = [...receiver.links].filter(({ state, isInUse }) => state === 'closing' && isInUse)
-  return [
-    ...phrase('handlers of the topics', receiver.inbox.busyTopics.map(quote)),
-    ...phrase('handlers in threads of', handlers.busyNames.map(quote)),
-    ...phrase(
-      'listeners of the queries',
-      queries.map(({ query }) => quote(query.name)),
-    ),
-    ...(listeners.hasQueuedEvents ? ['listeners of user events'] : []),
-    ...phrase('loops over', readers.map(describeReader)),
-    ...phrase('the requests', requests),
-    ...phrase(
-      'the queues for',
-      queues.map(({ name }) => quote(name)),
-    ),
-    ...(memory.backlog.bytes > 0 ? ['broadcasts of Socket.IO'] : []),
-    ...phrase(
-      'the links from',
-      inbound.map(({ origin }) => quote(origin.name)),
-    ),
-  ]
 }
 
 /** What the application has given up during a drain. `stopped`: the names of handlers in threads. */
@@ -74,18 +39,24 @@ export function unsentMessages({ links }: Parts, hasLeft: boolean): string[] {
   ]
 }
 
+export function describeRunningLoops(readers: readonly MessageReader[]): string {
+  const [loops] = phrase('loops over', readers.map(describeReader))
+  if (loops === undefined) return ''
+  return `A job is still running in ${loops}. To wait for it, abort the iterator's signal in until and await the loop there, or use subscribe()`
+}
+
 export function describeLateJobs(names: readonly string[]): string {
   if (names.length === 0) return ''
   const calls = listOf(names.map((name) => `lead(${quote(name)})`))
   return `${calls} did not end in time. Check that the work stops at its signal, and that the store responds`
 }
 
-function describeReader({ topic }: MessageReader): string {
+export function describeReader({ topic }: MessageReader): string {
   return topic === undefined ? 'events()' : `messages(${quote(topic)})`
 }
 
 /** Returns no phrase for no names. */
-function phrase(kind: string, names: readonly string[]): string[] {
+export function phrase(kind: string, names: readonly string[]): string[] {
   return names.length === 0 ? [] : [`${kind} ${listOf([...new Set(names)])}`]
 }
 
@@ -94,7 +65,7 @@ function listOf(names: readonly string[]): string {
   return names.slice(0, MAX_NAMES).join(', ') + more
 }
 
-function quote(name: string): string {
+export function quote(name: string): string {
   return printable(
     JSON.stringify(name.length > MAX_NAME_CHARS ? `${name.slice(0, MAX_NAME_CHARS)}...` : name),
   )

@@ -52,10 +52,11 @@ export class RequestFailed extends FolkmootError {
   ) {
     const text = typeof detail === 'string' ? detail : detail.message
     const request = `request ${JSON.stringify(topic)} to ${member === undefined ? 'no member' : JSON.stringify(member)}`
-    const explanation = member === undefined ? NO_READY_MEMBER : EXPLANATIONS[reason]
+    const explanation =
+      member === undefined ? text || NO_READY_MEMBER : `${EXPLANATIONS[reason]}${text && `: ${text}`}`
     super(
       'ERR_REQUEST_FAILED',
-      `${request} failed (${reason}): ${explanation}${text && `: ${text}`}`,
+      `${request} failed (${reason}): ${explanation}`,
       typeof detail === 'string' ? {} : { cause: detail },
     )
     this.member = member

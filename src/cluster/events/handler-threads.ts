@@ -8,6 +8,7 @@
  */
 
 import { HandlerCut, HandlerQueueFull, HandlerTimeout, InvalidArgument } from '../../errors/errors.ts'
+import { signalDeadlines } from '../../links/frames/deadline.ts'
 import { OWN_QUEUE } from '../../links/receiving/subscriptions.ts'
 import type {
   Message,
@@ -42,7 +43,8 @@ export interface HandlerOptions extends SubjectFilter {
   export?: string | undefined
   /**
    * The timeout of one call in ms, from 1 to 86,400,000. The thread is then terminated. Default:
-   * the deadline of a query; 30,000 for a user event or a message.
+   * the deadline of a query; 30,000 for a user event or a message; for a request, the longer of
+   * 30,000 and what is left of its finite timeout.
    */
   timeout?: number | undefined
   /** The number of concurrent calls, from 1 to 64, each in a dedicated thread. Default 1. */
@@ -70,7 +72,7 @@ export interface HandledEmitter {
 }
 
 export interface HandlerContext {
-  readonly mainThread: Pick<MainThread, 'date' | 'startHandlerThreads'>
+  readonly mainThread: Pick<MainThread, 'now' | 'date' | 'startHandlerThreads'>
   readonly emitter: HandledEmitter
   report(failure: HandlerFailed): void
 }
@@ -175,7 +177,7 @@ class Handler {
     const { input } = call
     // The caller gave up while the request was queued.
     if (isRequest(input) && input.signal.aborted) return call.resolve()
-    const left = isQuery(input) ? input.deadline - this.#mainThread.date() : EVENT_TIMEOUT_MS
+    const left = this.#defaultTimeout(input)
     if (left <= 0) return this.#fail(call, 'timeout', new HandlerTimeout(0))
     try {
       const response = await this.#threads.run(cloneable(input), this.#settings.timeout ?? left)
@@ -185,6 +187,14 @@ class Handler {
       if (this.#isStopped) this.#fail(call, 'cut', new HandlerCut())
       else this.#fail(call, error instanceof HandlerTimeout ? 'timeout' : 'threw', error)
     }
+  }
+
+  #defaultTimeout(input: Input): number {
+    if (isQuery(input)) return input.deadline - this.#mainThread.date()
+    const deadline = isRequest(input) ? signalDeadlines.get(input.signal) : undefined
+    // Without any limit, a call that hangs would keep its thread for good.
+    if (deadline === undefined || !Number.isFinite(deadline)) return EVENT_TIMEOUT_MS
+    return Math.min(MAX_TIMEOUT_MS, Math.max(EVENT_TIMEOUT_MS, Math.ceil(deadline - this.#mainThread.now())))
   }
 
   /** The failure of a request goes to its caller, as with `subscribe()`. */

@@ -1,6 +1,7 @@
 /** Warns of topics whose handlers do not finish: once per topic, until they make progress again. */
 import type { LinkContext } from '../context.ts'
-import type { Load, Origin } from './call.ts'
+import { TICK_INTERVAL_MS } from '../frames/protocol.ts'
+import type { Call, Load, Origin, Subscriber } from './call.ts'
 
 /** Saturated handlers of which none finishes for 30 s are stuck, and no longer pace their publishers. */
 export const STUCK_TICKS = 60
@@ -9,6 +10,7 @@ const MAX_REPORTED_TOPICS = 100
 
 export class StuckTopics {
   readonly #context: LinkContext
+  readonly #responderOf: (topic: string) => Subscriber | undefined
   /** The handlers that each warning was about. */
   readonly #reported = new Map<string, Load>()
   /** A separate clock, since `Load.idleTicks` pauses whenever a backlog's requests have all been failed. */
@@ -16,7 +18,9 @@ export class StuckTopics {
   /** The topics that were excused in the last tick, and those of this one. */
   #excused = { last: new Set<string>(), next: new Set<string>() }
 
-  constructor(context: LinkContext) {
+  /** `responderOf` returns the subscription that handles the requests of a topic. */
+  constructor(context: LinkContext, responderOf: (topic: string) => Subscriber | undefined) {
+    this.#responderOf = responderOf
     this.#context = context
   }
 
@@ -50,8 +54,17 @@ export class StuckTopics {
     return this.#ticks - load.stalledAt >= STUCK_TICKS && this.#reported.size < MAX_REPORTED_TOPICS
   }
 
+  /** A long call is healthy while its caller still waits. A handler in a thread has a timeout of its own. */
+  #isWithinTimeout(topic: string): boolean {
+    const now = this.#context.environment.now()
+    const { load, hasOwnQueue } = this.#responderOf(topic) ?? {}
+    const isLongRequest = ({ isRequest, isAborted, arrivedAt, deadline }: Call): boolean =>
+      isRequest && !isAborted && now < deadline && now - arrivedAt >= STUCK_TICKS * TICK_INTERVAL_MS
+    return load?.calls.values().some((call) => hasOwnQueue || isLongRequest(call)) ?? false
+  }
+
   #report(topic: string, { runningHandlers }: Load, stuck: Load, { name }: Origin): void {
-    if (this.#reported.has(topic) || this.#excused.last.has(topic)) return
+    if (this.#reported.has(topic) || this.#excused.last.has(topic) || this.#isWithinTimeout(topic)) return
     this.#reported.set(topic, stuck)
     const { environment } = this.#context
     // A logger is code of the application, and must not change the backlogs in the middle of a tick.

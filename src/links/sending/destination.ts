@@ -115,6 +115,14 @@ export class Destination implements PeerGroup {
     this.#processes.request(request)
   }
 
+  /** Whether the member is known to handle a request that waits elsewhere. If not, a later call may know more. */
+  canTakeOver(request: Request): boolean {
+    if (this.member === undefined) return false
+    if (this.#processes.canTakeOver(request)) return true
+    this.watch()
+    return false
+  }
+
   /** Loads the topics of the member, and keeps them current. */
   watch(): void {
     this.#idleTicks = 0
@@ -160,6 +168,7 @@ export class Destination implements PeerGroup {
       // Skip the backoff: the change may be the start of a drain, after which the member accepts no
       // new links.
       peer.retryNow()
+      peer.link?.recalls?.run()
     }
   }
 
@@ -168,7 +177,12 @@ export class Destination implements PeerGroup {
    * process has lost one at `time` or later.
    */
   lossReasonSince(time: number): string | undefined {
-    for (const { mayReceive, isGone, isSettled, dialError, ledger } of this.peers) {
+    const { nodeName, processId, isShared } = this.#context.environment
+    const isOwnShare = isShared && this.name === nodeName
+    for (const { receiverId, mayReceive, isGone, isSettled, dialError, ledger } of this.peers) {
+      // A process of a share reaches itself only through its member, so not after the leave.
+      const isSelf = isOwnShare && (receiverId === processId || receiverId === SOLE_PROCESS)
+      if (isSelf && this.member === undefined && ledger.hasUnsentMessages) return LOSS_REASONS.away
       const isCovered = mayReceive || (this.hasFailed && !isGone)
       if (isCovered && ledger.lastLossAt >= time) return LOSS_REASONS[ledger.lossReason]
       if (!mayReceive || isSettled) continue

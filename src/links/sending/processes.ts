@@ -55,6 +55,12 @@ export class Processes {
     else peer.request(request)
   }
 
+  /** Whether a request with a key would reach a handler now, in a process that does not drain. */
+  canTakeOver(request: Request): boolean {
+    const { state, isDraining, topics } = this.staged ?? this.#choose(request)
+    return state === 'open' && !isDraining && topics?.takesRequests(request.topic) === true
+  }
+
   /**
    * Merges a list of the member's processes. Lists can be outdated or wrong, so a list only adds
    * processes, and can mark only `from`, the peer that received it, as missing.
@@ -202,11 +208,16 @@ export class Processes {
     ]
     let candidates = this.peers
     for (const prefers of preferences) if (candidates.some(prefers)) candidates = candidates.filter(prefers)
+    if (!candidates.every(isStaying) && candidates.some(isStaying)) candidates = candidates.filter(isStaying)
     if (key === undefined) return candidates[this.#turn++ % candidates.length]
     const bytes = Buffer.from(key)
     const scores = candidates.map(({ receiverId }) => hashOf(receiverId, bytes, 0, bytes.length))
     return candidates[scores.indexOf(Math.max(...scores))]
   }
+}
+
+function isStaying({ isDraining }: Peer): boolean {
+  return !isDraining
 }
 
 function subscribes({ isListed, topics }: Peer, { topic }: Outgoing): boolean {

@@ -33,7 +33,23 @@ export interface Carrier {
   onSettled(id: number, isAbandoned: boolean): void
 }
 
+/** A call that may send its request again. */
+export interface Keeper {
+  /** The method that the application has called, for errors. */
+  readonly method: string
+  /** Higher for each later call. */
+  readonly order: number
+  /** Why it has found no member, if the usual explanation does not apply. */
+  readonly noMemberReason?: string | undefined
+  keepFrame(frame: Buffer): void
+  /** Whether its next attempt would reach a handler in a process that does not drain. */
+  canMove(request: Request): boolean
+  /** Its request is about to fail, because a draining process has given it back unstarted. */
+  onRecalled(): void
+}
+
 export interface RequestCall extends Delivery {
+  readonly keeper?: Keeper | undefined
   readonly member: string
   readonly topic: string
   readonly key: string | undefined
@@ -109,6 +125,13 @@ export class Request extends Outgoing {
   failRemotely(reason: RequestFailure, mayHaveRun: boolean, cause?: RemoteError): void {
     if (reason === 'full') this.#onMissed()
     if (this.#settle(false)) this.#reject(reason, mayHaveRun, cause)
+  }
+
+  /** Its receiver drains, and will not start it. */
+  giveBack(): void {
+    if (!this.#settle(false)) return
+    this.call.keeper?.onRecalled()
+    this.#reject('not-alive', false, 'it drains, and has not started the request')
   }
 
   abort(error: unknown): void {

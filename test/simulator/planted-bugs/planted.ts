@@ -203,8 +203,8 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
   'a drain does not wait for message handlers': {
     source: 'src/cluster/drain.ts',
     changes: [
-      ['links.ending.finishReceiving() : links.ending.handled(isReading)', 'undefined : undefined'],
-      ['links.ending.finishSending(isReading)', 'undefined'],
+      ['list.map((work) => work.ended?.())', 'list.slice(1).map((work) => work.ended?.())'],
+      ['links.ending.finishSending(isHeld)', 'undefined'],
     ],
     trial: 'links, drain',
   },

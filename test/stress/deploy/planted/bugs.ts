@@ -14,7 +14,7 @@ const DRAIN = 'src/cluster/drain.ts'
 const PUBLISH =
   'return sender.publish(topic, payload, to, { process: processId, headers, subject, audience })'
 const NEVER_UNDELIVERED = ['links.ending.mayLackSince(startedAt)', 'false'] as const
-const NO_WAIT_FOR_SENDING = ['done.then(() => links.ending.finishSending(isReading))', 'done'] as const
+const NO_WAIT_FOR_SENDING = ['done.then(() => links.ending.finishSending(isHeld))', 'done'] as const
 const NO_WAIT_AT_SHUTDOWN = ['links.ending.onDrainEnded()', 'links.sender.hasPublished = false'] as const
 const MEMBERS_CHANGED = 'this.links.onMembersChanged(this.mirror.takeChanges())'
 
@@ -93,7 +93,7 @@ export const PLANTED_BUGS: Record<Rule, PlantedBug> = {
     what: 'drain() does not wait for a backlog',
     source: DRAIN,
     changes: [
-      ['links.ending.finishReceiving() : links.ending.handled(isReading)', 'undefined : undefined'],
+      ['list.map((work) => work.ended?.())', 'list.slice(1).map((work) => work.ended?.())'],
       NO_WAIT_FOR_SENDING,
       NEVER_UNDELIVERED,
     ],

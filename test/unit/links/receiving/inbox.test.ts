@@ -147,7 +147,7 @@ test('blames the topic with the most handlers for a stuck sender, once', () => {
 
 test('warns of at most 100 stuck topics', () => {
   const { context, log, origin, turn } = receiving()
-  const stuck = new StuckTopics(context)
+  const stuck = new StuckTopics(context, () => undefined)
   const load = new Load()
   for (let i = 0; i < 200; i++) {
     stuck.tick()

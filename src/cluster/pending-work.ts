@@ -1,0 +1,99 @@
+/** The list of the work that a drain waits for. Its waits, its result and its warning all read this list. */
+import type { Links } from '../links/links.ts'
+import type { MainThread } from './environment.ts'
+import type { Handlers } from './events/handler-threads.ts'
+import type { Listeners } from './events/listeners.ts'
+import type { Jobs } from './jobs.ts'
+import type { ReaderWatch } from './reader-watch.ts'
+import { describeReader, phrase, quote } from './unfinished-work.ts'
+
+/** One kind of work. A drain waits twice, before and after its leave, and makes the list anew for each wait. */
+export interface PendingWork {
+  isBusy(): boolean
+  /** The phrases that follow "It was still waiting for" in the warning. Called only while it is busy. */
+  describe(): string[]
+  /** Resolves when the work that exists now has ended, so that a steady supply cannot hold the drain. */
+  ended?(): Promise<unknown>
+  /** The drain also waits until this is false for all entries at once. It is polled, so it must be cheap. */
+  holdsDrain?(): boolean
+  /** Whether it waits for other members. If those are unreachable, the result is `undelivered`, not `deadline`. */
+  readonly isOutgoing?: boolean
+}
+
+export interface WorkSources {
+  readonly mainThread: MainThread
+  readonly links: Links
+  readonly handlers: Handlers
+  readonly listeners: Listeners
+  readonly readers: ReaderWatch
+  readonly jobs: Jobs
+  readonly retries: Jobs
+  /** Aborted when the drain is over. */
+  readonly signal: AbortSignal
+}
+
+export function pendingWork(sources: WorkSources, hasLeft: boolean): PendingWork[] {
+  const { mainThread, links, handlers, listeners, readers, jobs, retries, signal } = sources
+  const { sender, receiver, ending, memory } = links
+  const queries = () => listeners.openQueries.filter(({ state }) => !hasLeft || state === 'running')
+  const passed = (date: number) => mainThread.sleep(Math.max(0, date - mainThread.date()), signal)
+  const queues = () => sender.peers.filter(({ mayReceive, ledger }) => mayReceive && !ledger.isConfirmed)
+  const inbound = () => [...receiver.links].filter(({ state, isInUse }) => state === 'closing' && isInUse)
+  return [
+    {
+      ...named('handlers of the topics', () => receiver.inbox.busyTopics.map(quote)),
+      ended: () => (hasLeft ? ending.finishReceiving() : ending.handled()),
+      holdsDrain: () => hasLeft && !receiver.inbox.isIdle,
+    },
+    {
+      isBusy: () => !handlers.isIdle,
+      describe: () => phrase('handlers in threads of', handlers.busyNames.map(quote)),
+      ended: () => handlers.settled(),
+      holdsDrain: () => hasLeft && handlers.namesWithMessages.length > 0,
+    },
+    {
+      ...named('listeners of the queries', () => queries().map(({ query }) => quote(query.name))),
+      ended: () =>
+        Promise.all(queries().map(({ query, over }) => Promise.race([over, passed(query.deadline)]))),
+    },
+    {
+      isBusy: () => listeners.hasQueuedEvents,
+      describe: () => ['listeners of user events'],
+      holdsDrain: () => hasLeft && listeners.hasQueuedEvents,
+    },
+    {
+      ...named('loops over', () => readers.busy.map(describeReader)),
+      holdsDrain: () => readers.poll(hasLeft ? 'all' : 'present'),
+    },
+    // The warning has a sentence of its own for the jobs of leaders, with their remedy.
+    { isBusy: () => !jobs.isIdle, describe: () => [], ended: () => jobs.ended() },
+    {
+      // A first attempt holds a drain only through the handler or the `until` that awaits it.
+      ...named('the requests', () => [
+        ...sender.requests.values().map(({ call }) => `${quote(call.topic)} to ${quote(call.member)}`),
+        ...retries.names.map((topic) => `${quote(topic)} to the owner of a key`),
+      ]),
+      ended: () => retries.ended(),
+      isOutgoing: true,
+    },
+    // All other work can publish, so the drain waits for these last, in `finishSending()`.
+    { ...named('the queues for', () => queues().map(({ name }) => quote(name))), isOutgoing: true },
+    {
+      isBusy: () => memory.backlog.bytes > 0,
+      describe: () => ['broadcasts of Socket.IO'],
+      holdsDrain: () => hasLeft && memory.backlog.bytes > 0,
+      isOutgoing: true,
+    },
+    // `finishReceiving()` waits for these.
+    named('the links from', () => inbound().map(({ origin }) => quote(origin.name))),
+  ]
+}
+
+export function describeBusy(list: readonly PendingWork[]): string[] {
+  return list.flatMap((work) => (work.isBusy() ? work.describe() : []))
+}
+
+/** Work that is busy while it has names. */
+function named(kind: string, names: () => readonly string[]): PendingWork {
+  return { isBusy: () => names().length > 0, describe: () => phrase(kind, names()) }
+}
