@@ -73,10 +73,8 @@ export function simulatedRows(scope: Scope): Row[] {
   const play: Row['play'] = async (builds, key) => {
     const played: Played[] = []
     for (const build of builds) played.push(await cached(build, key, simulate))
-    return {
-      work: played[0].work,
-      figures: played.map((one, i) => (builds[i].isBaseline ? boundsOf(one) : one.figures)),
-    }
+    const unbounded = played.find((_, i) => builds[i].isBaseline)?.unbounded ?? []
+    return { work: played[0].work, figures: played.map(({ figures }) => without(figures, unbounded)) }
   }
   const cross = (first: object, second: object): string[] =>
     Object.keys(first).flatMap((one) => Object.keys(second).map((other) => `${one}/${other}`))
@@ -91,8 +89,8 @@ export function simulatedRows(scope: Scope): Row[] {
   ].map((row) => ({ ...row, play }))
 }
 
-function boundsOf({ figures, unbounded = [] }: Played): Figures {
-  return Object.fromEntries(Object.entries(figures).filter(([name]) => !unbounded.includes(name)))
+function without(figures: Figures, names: readonly string[]): Figures {
+  return Object.fromEntries(Object.entries(figures).filter(([name]) => !names.includes(name)))
 }
 
 /** The baseline never changes, so its figures are kept for as long as the work stays the same. */
