@@ -7,6 +7,7 @@ import type { Answer, CommandType, DetectorCommand, PingReply } from '../mail/co
 import { toLatin } from '../util/bytes.ts'
 import type { Coordinate } from '../util/coordinate.ts'
 import type { Report } from '../util/counters.ts'
+import type { Mismatches } from '../util/mismatches.ts'
 import type { DetectorContext } from './context.ts'
 import { type PeerCoordinates, roundTripBetween } from './coordinates/peer-coordinates.ts'
 import type { MainThreadPolicy } from './main-thread-watchdog.ts'
@@ -25,6 +26,7 @@ export interface CommandParts {
   indirectPings: IndirectPings
   pathStats: PathStats
   pathMtu: PathMtu
+  mismatches: Mismatches
   completedPings: CompletedPings
   coordinates: PeerCoordinates | undefined
   mainThread: MainThreadPolicy
@@ -113,8 +115,8 @@ export class DetectorCommands {
   }
 
   #report(): Report {
-    const { counters, probeList, lateness } = this.#context
-    const { awareness, indirectPings, pathStats, pathMtu, coordinates, mainThread } = this.#parts
+    const { counters, probeList, lateness, clock } = this.#context
+    const { awareness, indirectPings, pathStats, pathMtu, mismatches, coordinates, mainThread } = this.#parts
     return counters.report({
       'memberlist.health.score': awareness.score,
       'extra-wait': Math.round(lateness.detectionSlackMs),
@@ -127,6 +129,7 @@ export class DetectorCommands {
       'paths.impaired': pathStats.impaired,
       'paths.one-way': pathStats.oneWay,
       'paths.small-mtu': pathMtu.small,
+      ...mismatches.gauges(clock.now),
       ...(coordinates && { coordinates: coordinates.size, coordinate_resets: coordinates.resets }),
     })
   }

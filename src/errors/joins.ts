@@ -35,7 +35,7 @@ export class JoinRefused extends FolkmootError {
   }
 }
 
-const REFUSALS: Record<Refusal, string> = {
+export const REFUSALS: Record<Refusal, string> = {
   label: 'probably a different label, or too busy',
   busy: 'too busy',
   key: 'probably the keys differ, or only one side has one',

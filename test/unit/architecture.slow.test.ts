@@ -359,6 +359,11 @@ const SHARED = new Set([
   'rttText',
   'eventText',
   'DescribedEvent',
+  'REFUSALS',
+  'supportsLinks',
+  'STALL_TAG',
+  'Mismatch',
+  'ACCEPTS_PLAINTEXT',
 ])
 
 const buildsOnPublicNames: Rule = ({ path, tree }) =>

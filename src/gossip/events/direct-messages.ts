@@ -10,6 +10,7 @@ import { maxDirectMessageBytes } from '../../options/encryption.ts'
 import { TokenBucket } from '../../util/rate-limits.ts'
 import { formatIp, isUnicast } from '../../wire/address.ts'
 import { MESSAGE, SERF } from '../../wire/message-types.ts'
+import { exposesKey } from '../../wire/messages/key-messages.ts'
 import { RelayCursor, readRelay } from '../../wire/messages/queries.ts'
 import type { GossipContext } from '../context.ts'
 
@@ -34,7 +35,7 @@ export class DirectMessages {
    * dropped and counted, and the error is returned.
    */
   send(ip: string, port: number, message: Uint8Array): PacketTooLarge | undefined {
-    const { counters, outbox, self } = this.#context
+    const { counters, outbox, self, framing } = this.#context
     if (message.length > this.#maxBytes) {
       counters.add('drop.direct-too-large')
       return new PacketTooLarge(message.length, this.#maxBytes)
@@ -42,6 +43,10 @@ export class DirectMessages {
     counters.observe('serf.msgs.sent', message.length - 1)
     if (ip === self.ip && port === self.port) {
       this.toSelf.push(message)
+      return undefined
+    }
+    if (exposesKey(message, framing)) {
+      counters.add('drop.unencrypted-key')
       return undefined
     }
     // The receiver's version may be unknown, so omit the checksum, which every version accepts.

@@ -5,13 +5,16 @@
  * responses.
  */
 
-import { QueryTooLarge } from '../../errors/errors.ts'
+import { InvalidArgument, QueryTooLarge } from '../../errors/errors.ts'
 import { serializeError } from '../../errors/serialize.ts'
 import type { NewQuery, StartedQuery } from '../../mail/mail.ts'
 import { MAX_QUERY_TEXT_BYTES } from '../../mail/query-records.ts'
 import { EMPTY } from '../../util/bytes.ts'
 import { CappedNames } from '../../util/counters.ts'
+import { incomingEncryption } from '../../wire/framing/framing.ts'
 import { MESSAGE } from '../../wire/message-types.ts'
+import { isKeyQuery, NOT_ENCRYPTING, writeKeyRequest } from '../../wire/messages/internal-queries.ts'
+import { exposesKey } from '../../wire/messages/key-messages.ts'
 import {
   QUERY_FLAG,
   QueryCursor,
@@ -60,7 +63,7 @@ export class Queries {
    */
   start(id: number, request: NewQuery): void {
     const { outbox } = this.#context
-    const outcome = this.#send(request)
+    const outcome = isKeyQuery(request.name) ? this.#sendKeyQuery(request) : this.#send(request)
     const reply =
       outcome instanceof Error
         ? ({ ok: false, error: serializeError(outcome) } as const)
@@ -80,7 +83,7 @@ export class Queries {
 
   /** A message with a query: memberlist's type byte, Serf's type byte, body. */
   apply(bytes: Uint8Array, start: number, end: number): void {
-    const { broadcasts, counters, lamport } = this.#context
+    const { broadcasts, counters, lamport, framing } = this.#context
     const query = this.#cursor
     if (!readQuery(query, bytes, start + 2, end) || !isAnswerable(query)) return counters.add('drop.query')
     if (!lamport.queries.admits(query.lamportTime)) return counters.add('drop.lamport-time')
@@ -92,7 +95,8 @@ export class Queries {
       return this.#inquiries.ask(query, bytes.subarray(start, end))
     }
     if (!this.#isNew(query)) return
-    if ((query.flags & QUERY_FLAG.noBroadcast) === 0) broadcasts.add('queries', bytes.slice(start, end))
+    if ((query.flags & QUERY_FLAG.noBroadcast) === 0 && !exposesKey(bytes.subarray(start, end), framing))
+      broadcasts.add('queries', bytes.slice(start, end))
     this.#deliver(query)
   }
 
@@ -109,6 +113,14 @@ export class Queries {
     if (open === undefined || open.id !== response.id) counters.add('drop.query-response-unknown')
     else if (clock.now > open.endsAt) counters.add('drop.query-response-late')
     else if (!outbox.addQueryResponse(bytes, start, end)) counters.add('drop.query-response-dispatch')
+  }
+
+  /** Encrypting only this query would not help: members of 1.0 would forward it and respond in plaintext. */
+  #sendKeyQuery(request: NewQuery): StartedQuery | Error {
+    const encryption = incomingEncryption(this.#context.framing)
+    // As in Serf, members without a keyring respond with an error. They do not need the key for that.
+    if (encryption === undefined) return this.#send({ ...request, payload: writeKeyRequest(EMPTY) })
+    return encryption.verifyOutgoing ? this.#send(request) : new InvalidArgument(`keys: ${NOT_ENCRYPTING}`)
   }
 
   #send(request: NewQuery): StartedQuery | Error {

@@ -8,6 +8,8 @@
 
 import type { ToGossip } from '../../mail/mail.ts'
 import { showWarning } from '../../util/log-limiter.ts'
+import type { Gauges } from '../../util/metric-names.ts'
+import { exposesKey } from '../../wire/messages/key-messages.ts'
 import { isLoopback, scopeOf } from '../../wire/networks.ts'
 import type { GossipContext } from '../context.ts'
 import type { GossipEnvironment } from '../environment.ts'
@@ -28,6 +30,15 @@ export class EncryptionKeys {
     return this.#context.framing.encryption.keyring.size
   }
 
+  get gauges(): Gauges {
+    const { verifyIncoming, verifyOutgoing } = this.#context.framing.encryption
+    return {
+      keys: this.size,
+      'keys.verify-incoming': Number(verifyIncoming),
+      'keys.verify-outgoing': Number(verifyOutgoing),
+    }
+  }
+
   receive(mail: KeyMail): void {
     const { framing, broadcasts, outbox } = this.#context
     const { memory } = this.#environment
@@ -38,6 +49,7 @@ export class EncryptionKeys {
     if (mail.verify !== undefined) memory?.saveVerification(mail.verify)
     // With the first key, packets have less room for broadcasts.
     broadcasts.dropTooLong()
+    broadcasts.queries.dropMatching((message) => exposesKey(message, framing))
     outbox.toDetector(mail)
   }
 

@@ -484,9 +484,14 @@ export class TcpStreams {
 
   /** Logs rejections that are caused by a wrong label or key. */
   #warnOfUnknownPeer({ ip }: Stream, reason: string): void {
-    const { now } = this.#context.clock
-    if (reason === 'label') this.#framingWarnings.onOtherLabel('streams', ip, undefined, now)
-    if (KEY_REASONS.has(reason)) this.#framingWarnings.onUnreadable('stream', ip, now)
+    const { clock, mismatches } = this.#context
+    if (reason === 'label') {
+      mismatches.add('label', clock.now)
+      this.#framingWarnings.onOtherLabel('streams', ip, undefined, clock.now)
+    } else if (KEY_REASONS.has(reason)) {
+      mismatches.add(reason === 'unencrypted' ? 'plaintext' : 'key', clock.now)
+      this.#framingWarnings.onUnreadable('stream', ip, clock.now)
+    }
   }
 
   /** Handles the answer on a stream that this node has dialled. */

@@ -17,6 +17,17 @@ export const KEY_QUERIES = {
 } as const
 export type KeyChange = 'install' | 'use' | 'remove'
 
+export function isKeyQuery(name: string): boolean {
+  return Object.values<string>(KEY_QUERIES).includes(name)
+}
+
+/** Why a member with keys neither starts a key query nor lists its keys. */
+export const NOT_ENCRYPTING =
+  'verifyOutgoing is off, so keys would be sent unencrypted: turn it on first, or change the keys with keys.setLocal()'
+
+/** The remark in a member's list of keys while `verifyIncoming` is off. */
+export const ACCEPTS_PLAINTEXT = 'verifyIncoming is off'
+
 /** The response of a member about its keys, which are in base64. */
 export interface KeyResponse {
   isDone: boolean

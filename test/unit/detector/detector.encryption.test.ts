@@ -86,7 +86,7 @@ test('ignores packets that are not encrypted with its keys', () => {
   )
   assert.deepEqual(lone.packets, [])
   assert.deepEqual(lone.toGossip, [])
-  assert.deepEqual(gaugesOf(lone), before)
+  assert.deepEqual(gaugesOf(lone), { ...before, 'mismatch{kind=key}': 1, 'mismatch{kind=label}': 1 })
   lone.receive(writePacket(PING, 'crc', ours))
   assert.deepEqual(typesSent(lone, options), [MESSAGE.ack], 'and one of ours is still answered')
 })

@@ -33,7 +33,7 @@ function kept(keys: readonly Uint8Array[], { path = '', limit = 1_024, head = 44
   const gossip = { send: (mail: ToGossip) => told.push(mail), backlog: () => 0 }
   const settings = {
     ...{ keyringFile: path, queryResponseSizeLimit: limit, encryptionKeys: keys },
-    ...{ verifyIncoming: false, verifyOutgoing: true },
+    ...{ verifyIncoming: true, verifyOutgoing: true },
   }
   const keeper = new LocalKeyring({ settings, environment: { gossip }, counters }, files)
   const internal = new InternalQueries(counters)
