@@ -1,5 +1,6 @@
 /** The list of the work that a drain waits for. Its waits, its result and its warning all read this list. */
 import type { Links } from '../links/links.ts'
+import { Job } from '../links/sending/job.ts'
 import type { MainThread } from './environment.ts'
 import type { Handlers } from './events/handler-threads.ts'
 import type { Listeners } from './events/listeners.ts'
@@ -39,6 +40,13 @@ export function pendingWork(sources: WorkSources, hasLeft: boolean): PendingWork
   const passed = (date: number) => mainThread.sleep(Math.max(0, date - mainThread.date()), signal)
   const queues = () => sender.peers.filter(({ mayReceive, ledger }) => mayReceive && !ledger.isConfirmed)
   const inbound = () => [...receiver.links].filter(({ state, isInUse }) => state === 'closing' && isInUse)
+  const ownJobs = () => sender.requests.values().filter((request) => request instanceof Job)
+  const streams = () => [...sender.streams.open].filter(({ isDone }) => !isDone)
+  const allDone = <Item>(items: Item[], isDone: (item: Item) => boolean) =>
+    ending.until(() => {
+      while (items.length > 0 && isDone(items[items.length - 1])) items.pop()
+      return items.length === 0
+    })
   return [
     {
       ...named('handlers of the topics', () => receiver.inbox.busyTopics.map(quote)),
@@ -70,11 +78,22 @@ export function pendingWork(sources: WorkSources, hasLeft: boolean): PendingWork
     {
       // A first attempt holds a drain only through the handler or the `until` that awaits it.
       ...named('the requests', () => [
-        ...sender.requests.values().map(({ call }) => `${quote(call.topic)} to ${quote(call.member)}`),
+        ...sender.requests
+          .values()
+          .filter((one) => !(one instanceof Job || one.parts))
+          .map(({ call }) => `${quote(call.topic)} to ${quote(call.member)}`),
         ...retries.names.map((topic) => `${quote(topic)} to the owner of a key`),
       ]),
       ended: () => retries.ended(),
       isOutgoing: true,
+    },
+    {
+      ...named('the jobs', () => ownJobs().map(({ topic }) => quote(topic))),
+      ended: () => allDone(ownJobs(), ({ isCancelled }) => isCancelled),
+    },
+    {
+      ...named('the streams', () => streams().map(({ request }) => quote(request.topic))),
+      ended: () => allDone(streams(), ({ isDone }) => isDone),
     },
     // All other work can publish, so the drain waits for these last, in `finishSending()`.
     { ...named('the queues for', () => queues().map(({ name }) => quote(name))), isOutgoing: true },

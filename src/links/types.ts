@@ -45,7 +45,8 @@ export interface Message extends Payload {
 
 /**
  * The return value is the response to a request: a `Sendable` or nothing, or a promise of
- * these. For a published message, a returned promise only counts for backpressure and `drain()`.
+ * these. For a caller with `stream: true`, it can be an async iterable of them.
+ * For a published message, a returned promise only counts for backpressure and `drain()`.
  */
 export type MessageHandler = (message: Message) => unknown
 
@@ -120,6 +121,28 @@ export interface RequestOptions {
 export interface Reply extends Payload {
   /** The name of the member that responded. */
   readonly from: string
+}
+
+/** The option of `request()`, `requestOwner()` and `requestAny()` for a response in parts. */
+export interface StreamOption {
+  /**
+   * The call resolves with a `ReplyStream` at the first part. An explicit `timeout` covers the whole
+   * stream. Without one, the first part must arrive within 5 s, and the stream may then last any time.
+   */
+  stream: true
+}
+
+/**
+ * The items of the async iterable that a handler has returned, once and in order. A loop ends normally only
+ * if the stream is complete. Otherwise it yields what has arrived, and throws RequestFailed or the signal's reason.
+ */
+export interface ReplyStream<Part = Reply> extends AsyncIterableIterator<Part> {
+  /** The name of the member that responds. */
+  readonly from: string
+  /** Cancels the request, discards the unread parts, and ends a pending `next()`. */
+  return(): Promise<IteratorResult<Part>>
+  /** Calls `return()` at the end of an `await using` block. */
+  [Symbol.asyncDispose](): Promise<void>
 }
 
 /** A link between this process and a process of another member. */

@@ -204,7 +204,7 @@ const GOSSIP_LAYERS = [
 ]
 
 const LINK_LAYERS = [
-  ['memory-budget.ts', 'types.ts', 'write-schedule.ts'],
+  ['memory-budget.ts', 'types.ts', 'write-schedule.ts', 'shedding.ts'],
   ['context.ts'],
   ['frames'],
   ['connection'],

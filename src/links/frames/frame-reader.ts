@@ -134,7 +134,8 @@ export class FrameReader {
 
   #withPayload(frame: Frame, bytes: Buffer, start: number, length: number): Frame {
     const { type } = frame
-    const isForApplication = type === FRAME.request || type === FRAME.response || type === FRAME.message
+    const isForApplication =
+      type === FRAME.request || type === FRAME.response || type === FRAME.message || type === FRAME.chunk
     if (type === FRAME.message && this.#sink.borrows?.(frame.topic)) {
       frame.payload = bytes.subarray(start, start + length)
       frame.isBorrowed = true

@@ -3,7 +3,7 @@
  * which must not appear for long polls, a slow dependency, a pause, or the application's own work.
  */
 import type { Overload } from '../context.ts'
-import type { Timed } from './shedding.ts'
+import type { Timed } from '../shedding.ts'
 
 /** With fewer calls at once, a limit would change little. */
 const MANY_CALLS = 32

@@ -17,8 +17,9 @@
  * If calls differ in cost, only a part of their work is visible. That part is too weak a sign to start
  * the pacing, but it renews the estimates.
  */
+
+import type { Timed } from '../shedding.ts'
 import { BlockSigns } from './overload-signs.ts'
-import type { Timed } from './shedding.ts'
 
 /** Visible work of this length starts the pacing. This much estimated work may then start at once. */
 export const LONG_TURN_MS = 50

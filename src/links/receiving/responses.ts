@@ -36,6 +36,10 @@ export class Responses {
     return this.#droppableBytes > SPARED_BYTES ? this.#unreadSince : NOT_WAITING
   }
 
+  bytesOf(topic: string): number {
+    return this.#outbox.bytesOf(topic)
+  }
+
   /** Small requests can ask for large responses, so no further one runs while many wait. */
   isCongested(topic: string): boolean {
     const { congestionBytes } = this.#context.memory

@@ -70,7 +70,7 @@ export class Recalls {
 }
 
 function canMove(item: Outgoing): item is Request {
-  return item instanceof Request && !item.isCancelled && item.call.keeper?.canMove(item) === true
+  return item instanceof Request && !item.isCancelled && item.canMove
 }
 
 function byOrder(a: Request, b: Request): number {

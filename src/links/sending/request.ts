@@ -3,11 +3,12 @@
 import { type RemoteError, RequestFailed, type RequestFailure } from '../../errors/links.ts'
 import { onAbort } from '../../util/abort-signals.ts'
 import type { IdMap } from '../../util/id-map.ts'
+import { NEVER } from '../../util/time.ts'
 import { type Delivery, type LinkOutbox, Outgoing } from '../connection/outbox.ts'
 import type { LinkContext } from '../context.ts'
 import { signalDeadlines } from '../frames/deadline.ts'
 import { LinkPayload } from '../frames/link-payload.ts'
-import { type Frame, NULL_RESPONSE, OVERHEAD_BYTES } from '../frames/protocol.ts'
+import { type Frame, MODE, NULL_RESPONSE, OVERHEAD_BYTES } from '../frames/protocol.ts'
 import type { Reply } from '../types.ts'
 import type { LateRequests } from './late-requests.ts'
 
@@ -27,10 +28,26 @@ class NullReply extends ReceivedReply {
   }
 }
 
+export function replyOf(from: string, frame: Frame): Reply {
+  return new (frame.topic === NULL_RESPONSE ? NullReply : ReceivedReply)(from, frame)
+}
+
+/** Takes the outcome of a request with `stream: true`, in place of its call. */
+export interface PartSink {
+  /** Whether the application has passed a timeout, which then covers the whole stream. */
+  readonly hasTimeout: boolean
+  readonly hasStarted: boolean
+  /** Returns false if the chunk exceeds the window. */
+  onChunk(frame: Frame): boolean
+  onResponse(frame: Frame): void
+  onFailed(error: unknown): void
+}
+
 /** The link on which a request was sent. */
 export interface Carrier {
   /** `isAbandoned`: the request was settled without a word from its receiver. */
   onSettled(id: number, isAbandoned: boolean): void
+  send(type: number, number: number, topic: string, payload: Uint8Array): void
 }
 
 /** A call that may send its request again. */
@@ -41,6 +58,8 @@ export interface Keeper {
   readonly order: number
   /** Why it has found no member, if the usual explanation does not apply. */
   readonly noMemberReason?: string | undefined
+  /** Whether the application has passed a timeout. Later attempts have one in any case. */
+  readonly hasTimeout: boolean
   keepFrame(frame: Buffer): void
   /** Whether its next attempt would reach a handler in a process that does not drain. */
   canMove(request: Request): boolean
@@ -50,10 +69,10 @@ export interface Keeper {
 
 export interface RequestCall extends Delivery {
   readonly keeper?: Keeper | undefined
-  readonly member: string
+  member: string
   readonly topic: string
   readonly key: string | undefined
-  readonly timeout: number
+  timeout: number
   readonly signal: AbortSignal | undefined
   resolve(reply: Reply | Promise<never>): void
   reject(error: unknown): void
@@ -71,6 +90,7 @@ export class Request extends Outgoing {
   sentAt: number | undefined
   /** Whether `request()` has returned, so that its caller is no longer on the stack. */
   hasReturned = false
+  parts: PartSink | undefined
   readonly #context: LinkContext
   readonly #pending: IdMap<Request>
   readonly #ignoreSignal: (() => void) | undefined
@@ -98,59 +118,85 @@ export class Request extends Outgoing {
    * inherits the deadline of that handler's caller, if it is earlier.
    */
   get sentDeadline(): number {
-    const { signal } = this.call
-    return Math.min(this.deadline, (signal && signalDeadlines.get(signal)) ?? this.deadline)
+    const inherited = this.#inheritedDeadline
+    // A stream without a timeout may last as long as the request that it serves.
+    return this.parts?.hasTimeout === false && inherited !== NEVER
+      ? inherited
+      : Math.min(this.deadline, inherited)
   }
 
+  get mode(): number {
+    if (this.parts === undefined) return 0
+    return MODE.stream | (this.parts.hasTimeout || this.#inheritedDeadline !== NEVER ? 0 : MODE.openEnded)
+  }
+
+  /** Whether another process would take it, if its receiver gave it back. */
+  get canMove(): boolean {
+    return this.call.keeper?.canMove(this) === true
+  }
+
+  get #inheritedDeadline(): number {
+    const { signal } = this.call
+    return (signal && signalDeadlines.get(signal)) ?? NEVER
+  }
+
+  /** The first part of its stream has arrived. */
+  onStreaming(): void {}
+
   respond(frame: Frame): void {
-    if (!this.#settle(false)) return
+    if (!this.settle(false)) return
     const { counters, environment } = this.#context
     counters.observe('links.request.ms', environment.now() - this.startedAt)
-    this.call.resolve(
-      new (frame.topic === NULL_RESPONSE ? NullReply : ReceivedReply)(this.call.member, frame),
-    )
+    if (this.parts === undefined) this.call.resolve(replyOf(this.call.member, frame))
+    else this.parts.onResponse(frame)
   }
 
   /** Fails the request for a reason that this process has detected. */
   fail(reason: RequestFailure, cause?: string): void {
-    if (reason === 'timeout') this.#onMissed()
-    if (!this.#settle(true)) return
+    if (reason === 'timeout') this.onMissed()
+    if (!this.settle(true)) return
     const { member } = this.call
     const isUnknown = reason === 'not-alive' && this.#context.environment.member(member) === undefined
     const detail = isUnknown ? `no member is named ${JSON.stringify(member)}` : cause
-    this.#reject(reason, this.carrier !== undefined, detail)
+    this.#rejectFor(reason, this.carrier !== undefined, detail)
   }
 
   /** Fails the request as its receiver has reported. */
   failRemotely(reason: RequestFailure, mayHaveRun: boolean, cause?: RemoteError): void {
-    if (reason === 'full') this.#onMissed()
-    if (this.#settle(false)) this.#reject(reason, mayHaveRun, cause)
+    if (reason === 'full') this.onMissed()
+    if (this.settle(false)) this.#rejectFor(reason, mayHaveRun, cause)
   }
 
   /** Its receiver drains, and will not start it. */
   giveBack(): void {
-    if (!this.#settle(false)) return
+    if (!this.settle(false)) return
     this.call.keeper?.onRecalled()
-    this.#reject('not-alive', false, 'it drains, and has not started the request')
+    this.#rejectFor('not-alive', false, 'it drains, and has not started the request')
   }
 
   abort(error: unknown): void {
-    if (this.#settle(true)) this.call.reject(error)
+    if (!this.settle(true)) return
+    if (this.parts === undefined) this.call.reject(error)
+    else this.parts.onFailed(error)
   }
 
-  #onMissed(): void {
+  protected onMissed(): void {
     const now = this.#context.environment.now()
     this.queue?.lateRequests.onMissed(this, this.sentAt ?? now, now)
   }
 
-  #reject(reason: RequestFailure, mayHaveRun: boolean, detail?: string | RemoteError): void {
-    this.#context.counters.add(`links.requests.failed{reason=${reason}}`)
-    const error = new RequestFailed(this.call, reason, mayHaveRun, detail)
-    if (this.hasReturned) this.call.resolve(throwAtCaller(error))
+  #rejectFor(reason: RequestFailure, mayHaveRun: boolean, detail?: string | RemoteError): void {
+    this.reject(new RequestFailed(this.call, reason, mayHaveRun, detail))
+  }
+
+  protected reject(error: RequestFailed): void {
+    this.#context.counters.add(`links.requests.failed{reason=${error.reason}}`)
+    if (this.parts !== undefined) this.parts.onFailed(error)
+    else if (this.hasReturned) this.call.resolve(throwAtCaller(error))
     else this.call.reject(error)
   }
 
-  #settle(isAbandoned: boolean): boolean {
+  protected settle(isAbandoned: boolean): boolean {
     if (this.isCancelled) return false
     this.isCancelled = true
     this.#pending.delete(this.id)

@@ -64,6 +64,7 @@ test('lacks exactly the methods and properties that the guide lists', async (t) 
     () => client.publish('a'),
     () => client.request('one', 'a'),
     () => client.requestOwner('key', 'a'),
+    () => client.requestAny('a'),
     () => client.warmUp(),
   ])
     assert.throws(call, { code: 'ERR_FEATURE_NOT_SUPPORTED' })

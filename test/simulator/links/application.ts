@@ -41,7 +41,9 @@ export interface Call extends Work {
 }
 
 export interface Surroundings {
-  cluster: Pick<Cluster, 'members' | 'subscribe' | 'publish' | 'request'>
+  cluster: Pick<Cluster, 'members' | 'subscribe' | 'publish'> & {
+    request(...args: Parameters<Cluster['request']>): ReturnType<Cluster['request']>
+  }
   process: string
   member: string
   schedule(task: () => void, delayMs: number): void

@@ -265,6 +265,18 @@ const API: Record<ApiName, Row> = {
     },
     expected: 'x',
   },
+  requestAny: {
+    play: async ({ cluster, peer }) => {
+      cluster.subscribe('job', async function* () {
+        yield* ['x', 'y']
+      })
+      const texts: string[] = []
+      for await (const part of await peer.requestAny('job', '', { stream: true, timeout: QUERY_TIMEOUT_MS }))
+        texts.push(part.text())
+      return texts
+    },
+    expected: ['x', 'y'],
+  },
   subscribers: {
     play: async ({ cluster, peer }) => {
       for (const one of [cluster, peer]) await one.subscribe('listed', () => String(one.processId)).ready

@@ -1,0 +1,154 @@
+/**
+ * Sends the items of handlers' iterables to one caller, each as a `chunk` frame.
+ *
+ * An iterable is read only while its stream's window has room, so a slow reader delays only its own
+ * stream. A stream is one long call of its handler, and the empty response of that call completes it.
+ */
+import { isAsyncIterable, openSource, type Source } from '../../util/async-iterable.ts'
+import { deferred } from '../../util/deferred.ts'
+import { isThenable } from '../../util/thenable.ts'
+import { NEVER } from '../../util/time.ts'
+import type { Outgoing } from '../connection/outbox.ts'
+import type { LinkContext } from '../context.ts'
+import {
+  CHUNK_COST_BYTES,
+  FRAME,
+  FRAME_COST_BYTES,
+  type Frame,
+  STREAM_WINDOW_BYTES,
+} from '../frames/protocol.ts'
+import type { Call } from './call.ts'
+import { TIME_SLICE_MS } from './turn-budget.ts'
+
+/** With more queued for a topic, its streams take turns, so they never fill the queue that responses need. */
+const MAX_QUEUED_BYTES = 512 * 1024
+
+export interface StreamLink {
+  readonly responses: { bytesOf(topic: string): number }
+  /** Throws if the value cannot be sent. */
+  encodeReply(type: number, call: Call, value: unknown): Outgoing
+  sendChunk(chunk: Outgoing): void
+  onViolation(reason: string): void
+}
+
+interface Writer {
+  readonly call: Call
+  readonly source: Source
+  /** The cost of the chunks that the caller has not read. */
+  unreadBytes: number
+  /** Ends its wait for its window, or for its turn. */
+  resume: (() => void) | undefined
+  stop(): void
+}
+
+export class StreamWriters {
+  readonly #context: LinkContext
+  readonly #link: StreamLink
+  readonly #writers = new Map<number, Writer>()
+  /** By topic. Each stream has at most one chunk here, which counts as a response that waits. */
+  readonly #turns = new Map<string, Map<Writer, Outgoing>>()
+  /** When the first chunk since the last write was queued. */
+  #unwrittenSince = NEVER
+
+  constructor(context: LinkContext, link: StreamLink) {
+    this.#context = context
+    this.#link = link
+  }
+
+  /** Replaces an iterable in a handler's result by a promise for its end. */
+  write(call: Call, result: unknown): unknown {
+    if (isThenable(result)) return Promise.resolve(result).then((value) => this.write(call, value))
+    return isAsyncIterable(result) ? this.#start(call, openSource(result)) : result
+  }
+
+  onRead({ number, payload }: Frame): void {
+    if (payload.length !== 4) return this.#link.onViolation('a read frame has a wrong length')
+    const writer = this.#writers.get(number)
+    if (writer === undefined) return
+    writer.unreadBytes -= new DataView(payload.buffer, payload.byteOffset).getUint32(0)
+    if (writer.unreadBytes < 0) this.#link.onViolation('the peer has read more of a stream than was sent')
+    else if (!this.#turns.get(writer.call.frame.topic)?.has(writer)) writer.resume?.()
+  }
+
+  onWritten(): void {
+    this.#unwrittenSince = NEVER
+    for (const [topic, turns] of this.#turns) {
+      for (const [writer, chunk] of turns) {
+        if (!this.#hasRoom(topic)) break
+        this.#endWait(writer)
+        if (!writer.call.isAborted) this.#link.sendChunk(chunk)
+      }
+    }
+  }
+
+  /** The call has been aborted. */
+  stop(id: number): void {
+    this.#writers.get(id)?.stop()
+  }
+
+  /** Settles when the iterable has ended or is closed, even if one of its reads never settles. */
+  async #start(call: Call, source: Source): Promise<void> {
+    const stopped = deferred()
+    const writer: Writer = { call, source, unreadBytes: 0, resume: undefined, stop: stopped.resolve }
+    this.#writers.set(call.frame.number, writer)
+    try {
+      await Promise.race([stopped.promise, this.#pump(writer)])
+    } catch (error) {
+      await source.return().catch(() => undefined)
+      throw error
+    } finally {
+      this.#writers.delete(call.frame.number)
+      this.#endWait(writer)
+    }
+    if (call.isAborted) await source.return()
+  }
+
+  async #pump(writer: Writer): Promise<void> {
+    const { call, source } = writer
+    while (!call.isAborted) {
+      if (writer.unreadBytes >= STREAM_WINDOW_BYTES) {
+        await pause(writer)
+        continue
+      }
+      const { done, value } = await source.next()
+      if (done || call.isAborted) return
+      const chunk = this.#link.encodeReply(FRAME.chunk, call, value)
+      writer.unreadBytes += chunk.cost - FRAME_COST_BYTES + CHUNK_COST_BYTES
+      if (this.#maySend(chunk.topic)) this.#link.sendChunk(chunk)
+      else await this.#sendInTurn(writer, chunk)
+    }
+  }
+
+  /** An iterable that only computes would keep the event loop, and its own chunks, for a whole window. */
+  #maySend(topic: string): boolean {
+    if (this.#turns.has(topic) || !this.#hasRoom(topic)) return false
+    const now = this.#context.environment.now()
+    this.#unwrittenSince = Math.min(this.#unwrittenSince, now)
+    return now - this.#unwrittenSince < TIME_SLICE_MS
+  }
+
+  #hasRoom(topic: string): boolean {
+    return this.#link.responses.bytesOf(topic) < MAX_QUEUED_BYTES
+  }
+
+  #sendInTurn(writer: Writer, chunk: Outgoing): Promise<void> {
+    const turns = this.#turns.get(chunk.topic) ?? new Map<Writer, Outgoing>()
+    this.#turns.set(chunk.topic, turns.set(writer, chunk))
+    this.#context.memory.responses.bytes += chunk.size
+    return pause(writer)
+  }
+
+  #endWait(writer: Writer): void {
+    const { topic } = writer.call.frame
+    const turns = this.#turns.get(topic)
+    this.#context.memory.responses.bytes -= turns?.get(writer)?.size ?? 0
+    if (turns?.delete(writer) && turns.size === 0) this.#turns.delete(topic)
+    writer.resume?.()
+  }
+}
+
+function pause(writer: Writer): Promise<void> {
+  return new Promise((resolve) => {
+    writer.resume = resolve
+  })
+}

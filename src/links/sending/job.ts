@@ -1,0 +1,149 @@
+/** A call of `requestAny()`: one request, which returns to its queue for as long as no handler has received it. */
+import { type RemoteError, RequestFailed, type RequestFailure } from '../../errors/links.ts'
+import type { IdMap } from '../../util/id-map.ts'
+import type { LinkContext } from '../context.ts'
+import { MODE } from '../frames/protocol.ts'
+import { Request, type RequestCall } from './request.ts'
+
+/** After so many refusals, a job is sent only to a worker that holds a place for it. */
+const MAX_OFFERS = 4
+
+export interface JobWorker {
+  /** The jobs that it was sent, and has not finished. */
+  pendingJobs: number
+  /** It has the topic, but only for published messages. */
+  lacksHandler: boolean
+}
+
+export interface JobOwner {
+  /** Whether a worker that does not drain subscribes. */
+  readonly hasReadyWorker: boolean
+  onReturned(job: Job): void
+  onExpired(job: Job): void
+  onResponded(job: Job): void
+  /** The job has left its worker, or has ended while it was waiting. */
+  release(job: Job): void
+}
+
+export class Job extends Request {
+  worker: JobWorker | undefined
+  refusedBy: JobWorker[] | undefined
+  /** Its neighbours while it waits. */
+  older: Job | undefined
+  newer: Job | undefined
+  readonly #owner: JobOwner
+  #overflows = 0
+
+  constructor(
+    context: LinkContext,
+    pending: IdMap<Request>,
+    id: number,
+    frame: Buffer,
+    call: RequestCall,
+    owner: JobOwner,
+  ) {
+    super(context, pending, id, frame, call)
+    this.#owner = owner
+    this.isPinned = true
+  }
+
+  /** Whether it may be sent to a worker that may be busy. A large payload is not worth a second try. */
+  get mayBeOffered(): boolean {
+    return (this.refusedBy?.length ?? 0) < (this.isLarge ? 1 : MAX_OFFERS)
+  }
+
+  override get mode(): number {
+    return super.mode | MODE.job
+  }
+
+  override get canMove(): boolean {
+    // A large frame cannot leave its queue once it is begun.
+    return !(this.isLarge && this.outboxes > 0) && this.#owner.hasReadyWorker
+  }
+
+  /** The worker may still refuse it. */
+  override dropFrame(): void {}
+
+  override onStreaming(): void {
+    super.dropFrame()
+    if (!this.parts?.hasTimeout) this.#owner.onResponded(this)
+  }
+
+  override fail(reason: RequestFailure, cause?: string): void {
+    if (this.isCancelled) return
+    if (reason === 'timeout') this.#owner.onExpired(this)
+    if (reason === 'timeout' || this.carrier !== undefined || !this.#return(reason)) super.fail(reason, cause)
+  }
+
+  override failRemotely(reason: RequestFailure, mayHaveRun: boolean, cause?: RemoteError): void {
+    if (mayHaveRun || !this.#return(reason)) super.failRemotely(reason, mayHaveRun, cause)
+  }
+
+  override giveBack(): void {
+    if (!this.#return()) super.giveBack()
+  }
+
+  /** Fails a job that no worker has. */
+  refuse(reason: 'full' | 'no-subscriber', detail: string): void {
+    if (this.settle(true))
+      this.reject(new RequestFailed({ member: undefined, topic: this.topic }, reason, false, detail))
+  }
+
+  /** Its queue decides which jobs are late. */
+  protected override onMissed(): void {}
+
+  protected override settle(isAbandoned: boolean): boolean {
+    if (!super.settle(isAbandoned)) return false
+    if (!isAbandoned && this.parts?.hasTimeout !== false) this.#owner.onResponded(this)
+    this.#owner.release(this)
+    return true
+  }
+
+  /** Returns false if the job must fail instead. */
+  #return(reason?: RequestFailure): boolean {
+    const { worker } = this
+    if (worker === undefined || this.isCancelled || this.outboxes > 0) return false
+    // A worker can have a place and still lack the memory, which would repeat without end.
+    if (reason === 'full' && ++this.#overflows >= MAX_OFFERS) return false
+    if (reason === 'no-subscriber') worker.lacksHandler = true
+    if (this.mayBeOffered) this.refusedBy = [...(this.refusedBy ?? []), worker]
+    this.carrier?.onSettled(this.id, false)
+    this.#owner.release(this)
+    this.carrier = this.sentAt = undefined
+    this.#owner.onReturned(this)
+    return true
+  }
+}
+
+/** The waiting jobs, oldest first. A job leaves from any position at a constant cost. */
+export class JobList {
+  length = 0
+  oldest: Job | undefined
+  #newest: Job | undefined
+
+  add(job: Job): void {
+    let newer: Job | undefined
+    // A job that returns from a worker belongs near the front.
+    if (job.refusedBy !== undefined)
+      for (newer = this.oldest; newer !== undefined && newer.startedAt < job.startedAt; ) newer = newer.newer
+    this.#join(newer === undefined ? this.#newest : newer.older, job)
+    this.#join(job, newer)
+    this.length += 1
+  }
+
+  /** Returns whether the job was in the list. */
+  delete(job: Job): boolean {
+    if (job.older === undefined && job !== this.oldest) return false
+    this.#join(job.older, job.newer)
+    job.older = job.newer = undefined
+    this.length -= 1
+    return true
+  }
+
+  #join(older: Job | undefined, newer: Job | undefined): void {
+    if (older === undefined) this.oldest = newer
+    else older.newer = newer
+    if (newer === undefined) this.#newest = older
+    else newer.older = older
+  }
+}
