@@ -59,6 +59,15 @@ describe('reports nothing', () => {
     assert.equal(await doctor(sim, newcomer), '')
   })
 
+  test('about a member that leaves and exits before the queries reach it', async (t) => {
+    const sim = await start(t, { weather: { delay: [50, 50] } })
+    const [one, two] = sim.nodes
+    void two.cluster.leave()
+    await sim.advance(25)
+    two.kill()
+    assert.equal(await doctor(sim, one), '')
+  })
+
   for (const [seed, downMs] of [0, 1_000].entries())
     test(`during a rolling restart with pauses of ${downMs} ms`, async (t) => {
       const sim = await start(t, {

@@ -86,3 +86,15 @@ describe('one way', { concurrency: 2 }, () => {
     })
   }
 })
+
+test('reports with doctor that a member on another host advertises a loopback address', {
+  skip,
+}, async (t) => {
+  const network = new VirtualNetwork(t)
+  const [one, two] = [network.add(), network.add()]
+  const agent = await SerfAgent.run(t, { program: 'folkmoot', name: 'n1', ...one })
+  const flags = [`-join=${one.ip}`, '-advertise=127.0.0.1:7950']
+  await SerfAgent.run(t, { program: 'serf', name: 'n2', ...two, flags })
+  const namesCause = ({ text }: Finding) => text.includes('n2 advertises a loopback address')
+  await eventually('the finding', async () => (await diagnosisAt(agent)).findings.some(namesCause), WAIT)
+})

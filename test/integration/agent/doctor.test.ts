@@ -1,0 +1,68 @@
+/** The findings of `folkmoot doctor` that the simulator cannot set up: addresses, names and other releases. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Cluster } from 'folkmoot'
+import { diagnose } from '../../../src/agent/commands/doctor.ts'
+import { WITHOUT_LINKS } from '../../../src/options/options.ts'
+import { eventually } from '../../support/eventually.ts'
+import { addressOf } from '../../support/local.ts'
+import { startMember, tolerantMember } from '../../support/members.ts'
+import { PREVIOUS_RELEASE, releasedLibrary, withoutReleased } from '../../support/released.ts'
+
+async function doctor(cluster: Cluster): Promise<string> {
+  const findings = await diagnose(cluster, Date.now)
+  return findings.map(({ level, about, text }) => `${level} ${about}: ${text}`).join('\n')
+}
+
+test('names a ready agent, but only after a request has failed with no-links', async (t) => {
+  const web = await tolerantMember(t, { nodeName: 'web' })
+  const options = { nodeName: 'ops', [WITHOUT_LINKS]: true }
+  await web.join([addressOf(await tolerantMember(t, options))])
+  assert.doesNotMatch(await doctor(web), /no-links/)
+  await assert.rejects(web.request('ops', 'user'), { reason: 'no-links' })
+  assert.match(await doctor(web), /^warning links: 1 request.*no-links.* ops/m)
+})
+
+test('reports that two members claim one name', async (t) => {
+  const seed = await tolerantMember(t, { nodeName: 'seed' })
+  await seed.join([addressOf(await tolerantMember(t, { nodeName: 'web' }))])
+  await tolerantMember(t, { nodeName: 'web', seeds: [addressOf(seed)] })
+  await eventually('the finding', async () => /^warning names: /m.test(await doctor(seed)))
+})
+
+test('names the member that advertises the address of an unreachable one', async (t) => {
+  const seed = await startMember(t, { nodeName: 'seed', profile: 'local' })
+  const one = await tolerantMember(t, { nodeName: 'one' })
+  await one.join([addressOf(seed)])
+  await tolerantMember(t, { nodeName: 'two', advertise: addressOf(one), seeds: [addressOf(seed)] })
+  const finding = /^problem two: .*, and one advertises the same address/m
+  await eventually('the finding', async () => finding.test(await doctor(seed)))
+})
+
+test('asks the previous release for its keys only when encryption is fully on', {
+  skip: withoutReleased,
+}, async (t) => {
+  const released: { Cluster: typeof Cluster } = await import(releasedLibrary(PREVIOUS_RELEASE))
+  const options = { encryptionKeys: [Buffer.alloc(32, 1)], verifyIncoming: false, verifyOutgoing: false }
+  const old = await released.Cluster.create({
+    nodeName: 'old',
+    bind: '127.0.0.1:0',
+    threads: 'none',
+    ...options,
+  })
+  t.after(() => old.shutdown())
+  const cluster = await tolerantMember(t, { nodeName: 'new', ...options })
+  await cluster.join([addressOf(old)])
+  const wasAsked = async () =>
+    Object.keys((await old.stats()).gossip).some((name) => name.includes('list-keys'))
+
+  assert.match(await doctor(cluster), /^warning keys: .*verifyOutgoing is off/m)
+  assert.match(await doctor(old), /^warning keys: not checked/m)
+  await cluster.keys.setLocal({ verifyOutgoing: true })
+  assert.match(await doctor(cluster), /^warning keys: .*verifyIncoming is off/m)
+  assert.equal(await wasAsked(), false)
+
+  for (const { keys } of [old, cluster]) await keys.setLocal({ verifyOutgoing: true, verifyIncoming: true })
+  await doctor(cluster)
+  await eventually('the query', wasAsked)
+})
