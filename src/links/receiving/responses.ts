@@ -51,7 +51,7 @@ export class Responses {
     const { memory, environment } = this.#context
     const outbox = this.#outbox
     const maxBytes = hasRead && !outbox.isStalled ? memory.responses.maxBytes : memory.maxQueuedBytes.peer
-    if (!outbox.fits(response, maxBytes)) return this.#drop(response)
+    if (!outbox.fits(response, maxBytes)) return this.drop(response)
     outbox.push(response)
     if (this.#unreadSince === NOT_WAITING && this.bytes > SPARED_BYTES) this.#unreadSince = environment.now()
   }
@@ -94,10 +94,10 @@ export class Responses {
       keptBytes += size
       return keptBytes > bytes
     }
-    for (const response of this.#outbox.remove(isExcess)) this.#drop(response)
+    for (const response of this.#outbox.remove(isExcess)) this.drop(response)
   }
 
-  #drop({ frame }: Outgoing): void {
+  drop({ frame }: Outgoing): void {
     this.#context.counters.add('links.responses.dropped')
     this.#onDropped(numberOf(frame))
   }

@@ -24,7 +24,7 @@ import { TIME_SLICE_MS } from './turn-budget.ts'
 const MAX_QUEUED_BYTES = 512 * 1024
 
 export interface StreamLink {
-  readonly responses: { bytesOf(topic: string): number }
+  readonly responses: { bytesOf(topic: string): number; drop(chunk: Outgoing): void }
   /** Throws if the value cannot be sent. */
   encodeReply(type: number, call: Call, value: unknown): Outgoing
   sendChunk(chunk: Outgoing): void
@@ -47,6 +47,7 @@ export class StreamWriters {
   readonly #writers = new Map<number, Writer>()
   /** By topic. Each stream has at most one chunk here, which counts as a response that waits. */
   readonly #turns = new Map<string, Map<Writer, Outgoing>>()
+  #waitingBytes = 0
   /** When the first chunk since the last write was queued. */
   #unwrittenSince = NEVER
 
@@ -59,6 +60,11 @@ export class StreamWriters {
   write(call: Call, result: unknown): unknown {
     if (isThenable(result)) return Promise.resolve(result).then((value) => this.write(call, value))
     return isAsyncIterable(result) ? this.#start(call, openSource(result)) : result
+  }
+
+  /** Whether so many chunks wait that no further stream of the topic should start. */
+  isCongested(topic: string): boolean {
+    return this.#waitingBytes >= this.#context.memory.congestionBytes.link && this.#turns.has(topic)
   }
 
   onRead({ number, payload }: Frame): void {
@@ -115,6 +121,8 @@ export class StreamWriters {
       const chunk = this.#link.encodeReply(FRAME.chunk, call, value)
       writer.unreadBytes += chunk.cost - FRAME_COST_BYTES + CHUNK_COST_BYTES
       if (this.#maySend(chunk.topic)) this.#link.sendChunk(chunk)
+      else if (this.#context.memory.responses.isFull && this.isCongested(chunk.topic))
+        this.#link.responses.drop(chunk)
       else await this.#sendInTurn(writer, chunk)
     }
   }
@@ -134,14 +142,19 @@ export class StreamWriters {
   #sendInTurn(writer: Writer, chunk: Outgoing): Promise<void> {
     const turns = this.#turns.get(chunk.topic) ?? new Map<Writer, Outgoing>()
     this.#turns.set(chunk.topic, turns.set(writer, chunk))
-    this.#context.memory.responses.bytes += chunk.size
+    this.#count(chunk.size)
     return pause(writer)
+  }
+
+  #count(bytes: number): void {
+    this.#waitingBytes += bytes
+    this.#context.memory.responses.bytes += bytes
   }
 
   #endWait(writer: Writer): void {
     const { topic } = writer.call.frame
     const turns = this.#turns.get(topic)
-    this.#context.memory.responses.bytes -= turns?.get(writer)?.size ?? 0
+    this.#count(-(turns?.get(writer)?.size ?? 0))
     if (turns?.delete(writer) && turns.size === 0) this.#turns.delete(topic)
     writer.resume?.()
   }

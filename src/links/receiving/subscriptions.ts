@@ -35,7 +35,7 @@ export const OWN_QUEUE = Symbol('ownQueue')
 class Topic extends TopicSubscribers {
   /** Shared by all subscriptions of the topic, since publishers learn only of topics. */
   ready = Promise.resolve()
-  /** The value last announced. Always false outside a share, where callers have no process to choose. */
+  /** The value last announced. */
   isForMessagesOnly = false
   /** Whether it has only ever had one subscription, with `BORROWS_PAYLOADS`. */
   borrows = false
@@ -249,7 +249,7 @@ export class Subscriptions implements HandlerTable {
   }
 
   #onChanged(name: string, topic: Topic, isNew: boolean): void {
-    const isForMessagesOnly = this.#context.environment.isShared && !topic.takesRequests
+    const isForMessagesOnly = !topic.takesRequests
     if (!isNew && isForMessagesOnly === topic.isForMessagesOnly) return
     topic.isForMessagesOnly = isForMessagesOnly
     topic.ready = this.#confirmSoon()

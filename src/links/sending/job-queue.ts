@@ -39,6 +39,7 @@ export interface WorkerQuery {
 class Worker implements JobWorker, PlaceWaiter {
   readonly peer: Peer
   pendingJobs = 0
+  /** A process of Folkmoot 1.0 also announces the topics for which it only receives published messages. */
   lacksHandler = false
   readonly #queue: JobQueue
   #waitsAt: OutboundLink | undefined
@@ -60,9 +61,12 @@ class Worker implements JobWorker, PlaceWaiter {
     return this.#queue.waiting.oldest?.startedAt ?? 0
   }
 
+  onNoHandler(): void {
+    this.lacksHandler = this.link?.supports('jobs') === false
+  }
+
   setWaiting(isWaiting: boolean): void {
-    // An older worker would seem to have a place for each job, and refuse it again.
-    const link = isWaiting && (!this.lacksHandler || this.link?.supports('jobs')) ? this.link : undefined
+    const link = isWaiting && !this.lacksHandler ? this.link : undefined
     if (link === this.#waitsAt) return
     this.#waitsAt?.places.delete(this.#queue.topic, this)
     this.#waitsAt = link
@@ -74,7 +78,6 @@ class Worker implements JobWorker, PlaceWaiter {
     this.#queue.update()
     this.setWaiting(this.#waitsAt !== undefined)
     if (link === undefined || link !== this.#waitsAt || count === 0) return []
-    this.lacksHandler = false
     return this.#queue.sendOldest(this, count)
   }
 }
@@ -112,6 +115,7 @@ export class JobQueue implements JobOwner {
   }
 
   get hasReadyWorker(): boolean {
+    this.update()
     return this.#workers.some(({ peer }) => !peer.isDraining)
   }
 
@@ -198,7 +202,7 @@ export class JobQueue implements JobOwner {
     this.#workers = peers.map((peer) => former.get(peer) ?? new Worker(this, peer))
     for (const worker of this.#workers) {
       former.delete(worker.peer)
-      worker.lacksHandler &&= this.waiting.length > 0 && worker.link?.supports('jobs') === true
+      worker.lacksHandler = false
       worker.setWaiting(this.waiting.length > 0)
     }
     for (const worker of former.values()) worker.setWaiting(false)

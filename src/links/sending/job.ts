@@ -11,8 +11,8 @@ const MAX_OFFERS = 4
 export interface JobWorker {
   /** The jobs that it was sent, and has not finished. */
   pendingJobs: number
-  /** It has the topic, but only for published messages. */
-  lacksHandler: boolean
+  /** It has refused a job with `no-subscriber`. */
+  onNoHandler(): void
 }
 
 export interface JobOwner {
@@ -105,7 +105,7 @@ export class Job extends Request {
     if (worker === undefined || this.isCancelled || this.outboxes > 0) return false
     // A worker can have a place and still lack the memory, which would repeat without end.
     if (reason === 'full' && ++this.#overflows >= MAX_OFFERS) return false
-    if (reason === 'no-subscriber') worker.lacksHandler = true
+    if (reason === 'no-subscriber') worker.onNoHandler()
     if (this.mayBeOffered) this.refusedBy = [...(this.refusedBy ?? []), worker]
     this.carrier?.onSettled(this.id, false)
     this.#owner.release(this)

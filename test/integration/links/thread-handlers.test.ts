@@ -113,6 +113,16 @@ test('queues the messages of several senders without dropping any', async (t) =>
   assert.deepEqual([...reasons], [])
 })
 
+test('takes jobs, and says that it cannot stream', async (t) => {
+  const [one, two] = await localPair(t)
+  two.handle('message', 'stream', { module, export: 'stream' })
+  const call = (kind: number) => one.requestAny('stream', Uint8Array.of(kind), { ...PATIENT, stream: true })
+  await Promise.all(
+    [0, 1, 2, 3].map((kind) => assert.rejects(call(kind), /To return a stream, use subscribe/)),
+  )
+  assert.equal((await (await call(4)).next()).value.text(), 'data')
+})
+
 test('rejects an invalid topic and a second handler of a topic', async (t) => {
   const [one] = await localPair(t)
   assert.throws(() => one.handle('message', '', { module }), InvalidArgument)

@@ -1,5 +1,7 @@
 /** Handlers for the tests of `cluster.handle('message', …)`. */
+
 import { appendFileSync, existsSync } from 'node:fs'
+import { Readable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isMainThread } from 'node:worker_threads'
 import type { HandledEvent, HandledMessage } from 'folkmoot'
@@ -24,6 +26,11 @@ export function map(): object {
 
 export function fail(): never {
   throw new RangeError('the handler is broken')
+}
+
+export function stream({ payload }: HandledMessage): unknown {
+  async function* generate() {}
+  return [generate(), Readable.from(['x']), new Readable(), new ReadableStream(), 'data'][payload[0]]
 }
 
 export function hang(): Promise<never> {

@@ -364,3 +364,25 @@ test('each attempt of requestOwner() is a span below that of its caller', async 
   assert.match(handler, /^route > CLIENT .* > SERVER /)
   assert.deepEqual(all, ['route', ...Array(all.length - 2).fill(attempt), handler])
 })
+
+test('one span at each end covers a whole stream, and its failure', async (t) => {
+  const [one, two] = await localPair(t)
+  const gate = deferred()
+  traced(t, { topicNames: true })
+  two.subscribe('chat', async function* () {
+    yield 'first'
+    await inSpan('model', () => gate.promise)
+    throw new Error('boom')
+  })
+  const parts = await one.requestAny('chat', '', { ...PATIENT, stream: true })
+  await parts.next()
+  assert.equal(exporter.getFinishedSpans().length, 0)
+  gate.resolve()
+  await assert.rejects(parts.next(), /boom/)
+  assert.deepEqual(await paths(3), [
+    'CLIENT chat',
+    'CLIENT chat > SERVER chat',
+    'CLIENT chat > SERVER chat > model',
+  ])
+  assert.equal((await spans(3)).filter(({ status }) => status.code === SpanStatusCode.ERROR).length, 2)
+})

@@ -39,7 +39,7 @@ test('plans nothing for a topic that no link watches', () => {
 })
 
 for (const isShared of [false, true])
-  test(`${isShared ? 'announces' : 'does not announce'} the first handler beside an iterator ${isShared ? 'with' : 'without'} a share`, () => {
+  test(`announces the first handler beside an iterator ${isShared ? 'with' : 'without'} a share`, () => {
     const { table, add, watcher, hasFlushed, turn } = subscribing(isShared)
     table.addIterator('t', () => undefined, {})
     const link = watcher()
@@ -47,10 +47,10 @@ for (const isShared of [false, true])
     assert.deepEqual(told(link.announcer), [FRAME.subscribe, FRAME.topics])
     table.onWatch(link)
     add('t')
-    assert.deepEqual(hasFlushed(), isShared)
+    assert.equal(hasFlushed(), true)
     turn()
-    assert.equal(hasFlushed(), isShared)
-    assert.deepEqual(told(link.announcer), isShared ? [FRAME.subscribe, FRAME.topics] : [])
+    assert.equal(hasFlushed(), true)
+    assert.deepEqual(told(link.announcer), [FRAME.subscribe, FRAME.topics])
   })
 
 test('waits again for a silent sender that has confirmed, also on its next link', () => {
