@@ -99,6 +99,9 @@ describe('names the cause for a member that is alone', () => {
   test('during a DNS outage, until it ends', async (t) => {
     const { sim, first, newcomer } = await joinWith(t, { seeds: ['web.test'] })
     assert.match(await doctor(sim, newcomer), /^problem seeds: .*DNS$/)
+    sim.names.set('web.test', ['127.0.0.99'])
+    await sim.advance('1m')
+    assert.match(await doctor(sim, newcomer), /^problem seeds: .*no seed responds/)
     sim.names.set('web.test', [ipOf(first)])
     await sim.until(() => sim.isOneView)
     assert.equal(await doctor(sim, newcomer), '')
