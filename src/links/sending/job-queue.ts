@@ -61,6 +61,10 @@ class Worker implements JobWorker, PlaceWaiter {
     return this.#queue.waiting.oldest?.startedAt ?? 0
   }
 
+  onFinished(): void {
+    this.link?.places.onFinished()
+  }
+
   onNoHandler(): void {
     this.lacksHandler = this.link?.supports('jobs') === false
   }
@@ -228,7 +232,7 @@ export class JobQueue implements JobOwner {
       const index = (first + i) % workers.length
       const worker = workers[index]
       if (best !== undefined && worker.pendingJobs >= best.pendingJobs) continue
-      if (worker.link?.places.isSilent !== false || !worker.hasShortQueue) continue
+      if (!worker.link?.places.takesOffer || !worker.hasShortQueue) continue
       if (job.refusedBy?.includes(worker)) continue
       best = worker
       this.#turn = index + 1

@@ -13,6 +13,7 @@ export interface JobWorker {
   pendingJobs: number
   /** It has refused a job with `no-subscriber`. */
   onNoHandler(): void
+  onFinished(): void
 }
 
 export interface JobOwner {
@@ -94,6 +95,7 @@ export class Job extends Request {
 
   protected override settle(isAbandoned: boolean): boolean {
     if (!super.settle(isAbandoned)) return false
+    if (!isAbandoned) this.worker?.onFinished()
     if (!isAbandoned && this.parts?.hasTimeout !== false) this.#owner.onResponded(this)
     this.#owner.release(this)
     return true

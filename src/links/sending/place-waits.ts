@@ -30,19 +30,32 @@ export class PlaceWaits {
   /** The places that have arrived in this turn. */
   readonly #granted = new Map<string, number>()
   #receivedBytesAtJob = -1
+  /** The jobs that the worker has just finished, less those that were sent since. */
+  #finishedJobs = 0
 
   constructor(context: LinkContext, link: WorkerLink) {
     this.#context = context
     this.#link = link
   }
 
-  /** Whether nothing has arrived since the last job. A worker that runs confirms each job at once. */
-  get isSilent(): boolean {
-    return this.#link.receivedBytes === this.#receivedBytesAtJob
+  /**
+   * A worker that runs confirms each job at once, so it is offered no further one until something has
+   * arrived. In the turn in which it has finished several jobs, it is offered as many.
+   */
+  get takesOffer(): boolean {
+    return this.#finishedJobs > 0 || this.#link.receivedBytes !== this.#receivedBytesAtJob
   }
 
   onJob(): void {
     this.#receivedBytesAtJob = this.#link.receivedBytes
+    if (this.#finishedJobs > 0) this.#finishedJobs -= 1
+  }
+
+  onFinished(): void {
+    if (++this.#finishedJobs !== 2) return
+    this.#context.environment.defer(() => {
+      this.#finishedJobs = 0
+    })
   }
 
   add(topic: string, waiter: PlaceWaiter): void {
