@@ -2,7 +2,7 @@
 import type { WorkerQuery } from '../links/sending/job-queue.ts'
 import type { SendOptions } from '../links/sending/sender.ts'
 import type { Reply, ReplyStream, RequestOptions } from '../links/types.ts'
-import { STALL_TAG } from '../options/reserved-tags.ts'
+import { DRAIN_TAG, STALL_TAG } from '../options/reserved-tags.ts'
 import { assertKnownOptions } from '../options/validation.ts'
 import type { MemberFilter } from './event-types.ts'
 import {
@@ -64,9 +64,17 @@ function queryOf(
   allowsDraining: boolean,
 ): WorkerQuery {
   const filter = { ...given, tags: { ...given.tags } }
+  // A draining process does not list its own member as ready, although other processes of its share may be.
+  const ownShare = () =>
+    lifecycle.isDraining && filter.ready
+      ? drainingMembers(cluster, filter).filter(({ tags }) => tags[DRAIN_TAG] !== 'true')
+      : []
   return {
+    isDraining: () => lifecycle.isDraining,
     members: () =>
-      cluster.members(filter).filter(({ status, tags }) => status === 'alive' && tags[STALL_TAG] !== 'true'),
+      [...cluster.members(filter), ...ownShare()].filter(
+        ({ status, tags }) => status === 'alive' && tags[STALL_TAG] !== 'true',
+      ),
     drainingMembers: () =>
       allowsDraining && lifecycle.isDraining ? drainingMembers(cluster, filter) : undefined,
     explainNoWorker: () => (lifecycle.isDraining && !allowsDraining ? DRAINING_WITHOUT_OPTION : NO_WORKER),

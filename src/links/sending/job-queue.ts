@@ -30,6 +30,8 @@ const NO_MEMORY =
 
 /** The members that a call of `requestAny()` selects. */
 export interface WorkerQuery {
+  /** Whether this process drains. Its link to itself shows that only later. */
+  isDraining(): boolean
   members(): readonly Member[]
   /** The members that may work although they drain. Undefined unless the call allows that now. */
   drainingMembers(): readonly Member[] | undefined
@@ -199,7 +201,8 @@ export class JobQueue implements JobOwner {
     if (!this.#isOutdated) return
     this.#isOutdated = false
     const members = this.#query.members()
-    let peers = this.#watch(members).filter(({ isDraining }) => !isDraining)
+    const ownId = this.#query.isDraining() ? this.#context.environment.processId : undefined
+    let peers = this.#watch(members).filter(({ isDraining, processId }) => !isDraining && processId !== ownId)
     const draining = peers.length + this.#unknownPeers === 0 ? this.#query.drainingMembers() : undefined
     if (draining !== undefined) peers = this.#watch([...new Set([...members, ...draining])])
     const former = new Map(this.#workers.map((worker) => [worker.peer, worker]))

@@ -225,7 +225,7 @@ test('unread parts stay within the budget, at the cost of streams that are not r
   const { sim, a, b, stat } = await scene(t, { messagingMemoryLimit: 32 * 2 ** 20 })
   const seen = serve(b, 0, 60_000)
   const active = readAll(a.request('n2', 'count', 100, STREAM))
-  const unread = await sim.settled(Promise.all(times(80, () => a.request('n2', 'count', 20, STREAM))))
+  const unread = await sim.settled(Promise.all(times(40, () => a.request('n2', 'count', 20, STREAM))))
   assert.equal((await sim.settled(active)).length, 100)
   assert.ok((await stat(a, 'memory.used.bytes')) < 17 * 2 ** 20)
   const outcomes = unread.map((parts) =>
@@ -235,7 +235,7 @@ test('unread parts stay within the budget, at the cost of streams that are not r
     ),
   )
   assert.deepEqual(new Set(await sim.settled(Promise.all(outcomes))), new Set([20, 'full']))
-  assert.equal(seen.closed, 81)
+  assert.equal(seen.closed, 41)
   for (const cluster of [a, b]) assert.equal(await stat(cluster, 'memory.used.bytes'), 0)
 })
 

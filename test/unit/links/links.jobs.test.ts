@@ -1,6 +1,7 @@
 /** The frames of jobs and streams, with a peer that is played by the test. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { signalDeadlines } from '../../../src/links/frames/deadline.ts'
 import { FEATURE, OWN_FEATURES } from '../../../src/links/frames/hello.ts'
 import { encodeFrame, FRAME, MODE, STREAM_WINDOW_BYTES } from '../../../src/links/frames/protocol.ts'
 import type { SendOptions } from '../../../src/links/sending/sender.ts'
@@ -16,16 +17,19 @@ const SMALL_BUDGET = { memoryLimitBytes: 32 * MiB }
 function submit({ a, world }: Pick<Script, 'a' | 'world'>, options?: SendOptions) {
   const { sender } = a.links
   const query = {
+    isDraining: () => false,
     members: () => world.members,
     drainingMembers: () => undefined,
     explainNoWorker: () => 'none',
   }
   const job = { state: 'pending' }
-  sender.requestAny(sender.jobs.find('t', '') ?? sender.jobs.create('t', '', query), '', options).then(
-    () => Object.assign(job, { state: 'resolved' }),
-    ({ message }) => Object.assign(job, { state: message }),
-  )
-  return job
+  const ended = sender
+    .requestAny(sender.jobs.find('t', '') ?? sender.jobs.create('t', '', query), '', options)
+    .then(
+      () => Object.assign(job, { state: 'resolved' }),
+      ({ message }) => Object.assign(job, { state: message }),
+    )
+  return Object.assign(job, { ended })
 }
 
 function endless(bytes: number) {
@@ -106,6 +110,34 @@ test('a caller sends as many jobs as it has places, says whether more wait, and 
   await link.send(...link.numbersOf('request').map((id) => `response #${id}`))
   await run(1_000)
   assert.equal(a.links.sender.jobs.isActive, false)
+})
+
+test('a worker that has finished several jobs is offered as many, but only in that turn', async () => {
+  const script = await linked()
+  const { link, a, run } = script
+  const respondToAll = () => link.send(...link.numbersOf('request').map((id) => `response #${id}`))
+  for (let i = 0; i < 3; i++) submit(script).ended.then(() => submit(script))
+  await link.send('places t #2')
+  link.take()
+  await respondToAll()
+  assert.equal(link.take(), 'request t, request t, request t')
+  await respondToAll()
+  assert.equal(a.links.sender.requests.size, 0)
+  for (let i = 0; i < 3; i++) submit(script)
+  await run()
+  assert.equal(link.take(), 'request t, want t #1')
+})
+
+test('a job and a stream inherit the deadline of the signal of a handler', async () => {
+  for (const options of [{ timeout: 60_000 }, { stream: true }]) {
+    const script = await linked()
+    const { signal } = new AbortController()
+    signalDeadlines.set(signal, script.world.now + 20_000)
+    submit(script, { ...options, signal })
+    await script.run()
+    assert.equal(script.link.numbersOf('deadline').at(-1), 20_000)
+    assert.equal(script.link.numbersOf('mode')[0] & MODE.openEnded, 0)
+  }
 })
 
 test('a job fails if workers with places keep refusing it', async () => {

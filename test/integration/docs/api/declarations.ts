@@ -71,6 +71,7 @@ export function membersOf(node: ts.Declaration): ts.Declaration[] {
     .getTypeAtLocation(node)
     .getProperties()
     .flatMap(({ declarations = [] }) => declarations.slice(0, 1))
+    .map((first) => overloadsOf(first).at(-1) ?? first)
   return [...statics, ...calls, ...properties].filter(
     (one) => isPublic(one) && (!isError(node) || one.parent === node),
   )
@@ -119,4 +120,13 @@ export function referencesOf(node: ts.Node): Named[] {
   const found = [name && declarationOf(checker.getSymbolAtLocation(name))].filter((one) => one !== undefined)
   ts.forEachChild(node, (child) => void found.push(...referencesOf(child)))
   return [...new Set(found)]
+}
+
+/** The overloads of a method with the option `stream`. The reference begins with the last, general one. */
+export function overloadsOf(node: ts.Declaration): ts.Declaration[] {
+  if (!ts.isClassDeclaration(node.parent)) return []
+  const all = node.parent.members.filter(
+    (one) => ts.isMethodDeclaration(one) && !one.body && nameOf(one) === nameOf(node),
+  )
+  return all[0]?.getText().includes('StreamOption') ? all : []
 }

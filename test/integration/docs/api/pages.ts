@@ -21,6 +21,7 @@ import {
   type Named,
   nameOf,
   oneLine,
+  overloadsOf,
   paragraphsOf,
   pathOf,
   referencesOf,
@@ -182,6 +183,7 @@ function bodyOf(node: ts.Declaration, owner: Named): string[] {
   const type = optionsTypeOf(node)
   const place = type && places.get(type)
   const options = type && place?.call === node && place.owner === owner ? membersOf(type) : []
+  const overloads = overloadsOf(node).slice(0, -1)
   const optionsText = (of: Named) =>
     options.length === 0
       ? [`Options: see ${linkTo(of)}.`]
@@ -192,7 +194,8 @@ function bodyOf(node: ts.Declaration, owner: Named): string[] {
     ...(type ? optionsText(type) : []),
     ...throwsOf(comment),
     ...examples,
-    ...typeLinksOf([node, ...options], type),
+    ...overloads.flatMap((one) => [...paragraphsOf(one), fence('ts signature', signatureOf(one, owner))]),
+    ...typeLinksOf([node, ...overloads, ...options], type),
   ]
 }
 

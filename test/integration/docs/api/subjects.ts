@@ -12,6 +12,8 @@ export const SUBJECTS: Readonly<Record<string, readonly string[]>> = {
   'Requests and published messages': [
     'Message',
     'Reply',
+    'ReplyStream',
+    'StreamOption',
     'Payload',
     'Sendable',
     'MessageHandler',
