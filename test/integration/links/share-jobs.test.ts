@@ -8,7 +8,7 @@ import { tolerantMember } from '../../support/members.ts'
 import { PATIENT } from './members.ts'
 
 test('the jobs of a draining process go to the other process of its share', async (t) => {
-  const options = { nodeName: 'shared', share: folderOf(t, 'share-') }
+  const options = { nodeName: 'shared', share: folderOf(t, 'share-'), threads: 'one' } as const
   const processes = { staying: await tolerantMember(t, options), draining: await tolerantMember(t, options) }
   const gate = deferred()
   const started: string[] = []
