@@ -140,6 +140,34 @@ test('a job and a stream inherit the deadline of the signal of a handler', async
   }
 })
 
+test('a refused job returns to the front, any number of times, and outlives the link', async () => {
+  const script = await linked()
+  const { link, b, run } = script
+  const job = submit(script)
+  await run(10)
+  submit(script)
+  for (let i = 0; i < 6; i++) await link.send('failure busy #last', 'places t #1')
+  assert.equal(new Set(link.numbersOf('request').slice(1)).size, 1)
+  await link.send('failure busy #last')
+  await link.close()
+  await run(500)
+  await b.link.send('places t #1')
+  await b.link.send('response #last')
+  assert.equal(job.state, 'resolved')
+})
+
+test('jobs leave their queue from any position, and the last one tells the worker', async () => {
+  const script = await linked()
+  const controllers = numbers(4).map(() => new AbortController())
+  for (const { signal } of [new AbortController(), ...controllers]) submit(script, { signal })
+  await script.run()
+  script.link.take()
+  for (const i of [1, 2, 0, 3]) controllers[i].abort()
+  await script.run()
+  assert.equal(script.link.take(), 'want t')
+  assert.equal(script.a.links.memory.bytes, 0)
+})
+
 test('a job fails if workers with places keep refusing it', async () => {
   const script = await linked()
   const job = submit(script)
