@@ -26,7 +26,7 @@ interface Settlers<Value> {
 export class StreamReaders {
   readonly context: LinkContext
   /** Those that are running, or have unread parts. */
-  readonly open = new Set<StreamReader>()
+  readonly open = new Set<PartReader>()
 
   constructor(context: LinkContext) {
     this.context = context
@@ -50,7 +50,7 @@ export class StreamReaders {
   }
 }
 
-export class StreamReader implements PartSink {
+export class PartReader implements PartSink {
   /** The cost of the unread parts. */
   bytes = 0
   /** Ticks since the last read. */
@@ -209,16 +209,16 @@ export class StreamReader implements PartSink {
 }
 
 /** The reference is weak, since a reader can lead to its stream through the listeners of the caller's signal. */
-function closerOf(reader: WeakRef<StreamReader>): () => void {
+function closerOf(reader: WeakRef<PartReader>): () => void {
   return () => reader.deref()?.close()
 }
 
 /** What the application holds. Its reader does not refer to it, so the garbage collector can report it as dropped. */
 export class Parts implements ReplyStream {
   readonly from: string
-  readonly #reader: StreamReader
+  readonly #reader: PartReader
 
-  constructor(reader: StreamReader) {
+  constructor(reader: PartReader) {
     this.from = reader.request.call.member
     this.#reader = reader
   }
