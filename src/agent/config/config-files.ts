@@ -3,6 +3,7 @@
  * Later strings and numbers win unless they are empty or zero. A boolean that is on stays on. Lists
  * are concatenated, and tags are overridden individually.
  */
+import { isDeepStrictEqual } from 'node:util'
 import { parseDuration } from '../../util/durations.ts'
 import { messageOf } from '../../util/error-text.ts'
 import { parseJson } from '../../util/json-text.ts'
@@ -52,6 +53,12 @@ export class ConfigLayer {
   tags(name: SettingName): Readonly<Record<string, string>> {
     const value = this.#values.get(name)
     return typeof value === 'object' && !isTexts(value) ? value : {}
+  }
+
+  /** An empty list is the same as none. */
+  differsFrom(other: ConfigLayer, name: SettingName): boolean {
+    if (SETTINGS[name].kind === 'list') return !isDeepStrictEqual(this.list(name), other.list(name))
+    return !isDeepStrictEqual(this.#values.get(name), other.#values.get(name))
   }
 
   /** Returns this layer with a later one on top. */

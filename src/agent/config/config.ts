@@ -11,7 +11,7 @@ import type { Flags } from '../go/flags.ts'
 import { tagsOf } from '../go/flags.ts'
 import { LEVELS, type Level, levelOf } from '../log.ts'
 import { ConfigError, ConfigLayer, durationOf, readLayer } from './config-files.ts'
-import { isSetting, SETTINGS, type SettingName } from './settings.ts'
+import { isSetting, RELOADED_SETTINGS, SETTINGS, type SettingName } from './settings.ts'
 
 const NS_PER_MS = 1_000_000n
 const MIN_INTERVAL_NS = 1_000_000_000n
@@ -36,6 +36,8 @@ export interface ConfigFiles {
 }
 
 export interface AgentConfig {
+  /** The merged files and flags, without defaults. */
+  settings: ConfigLayer
   cluster: ClusterOptions
   level: Level
   /**
@@ -109,6 +111,7 @@ export function configure(flags: Flags, files: ConfigFiles, hostName: string): A
     notices.push("Warning: 'RejoinAfterLeave' enabled without snapshot file")
   }
   return {
+    settings: layer,
     cluster,
     level: level ?? 'INFO',
     levelProblem: level === undefined ? wrongLevel(layer.text('log_level')) : '',
@@ -146,6 +149,14 @@ export function configure(flags: Flags, files: ConfigFiles, hostName: string): A
     },
     notices,
   }
+}
+
+/** The changed settings that only a restart applies. `enable_compression` never has an effect. */
+export function changesNeedingRestart(running: AgentConfig, reloaded: AgentConfig): SettingName[] {
+  return Object.keys(SETTINGS)
+    .filter(isSetting)
+    .filter((name) => !RELOADED_SETTINGS.includes(name) && name !== 'enable_compression')
+    .filter((name) => running.settings.differsFrom(reloaded.settings, name))
 }
 
 function wrongLevel(given: string): string {

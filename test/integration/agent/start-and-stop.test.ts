@@ -115,6 +115,24 @@ test('keeps run-time tags during a reload, and its configuration if the file is 
   assert.match((await folkmootAt(agent, 'members')).stdout, /role=db/)
 })
 
+test('names the settings that need a restart at each reload, without their values', async (t) => {
+  const file = join(fresh(), 'a.json')
+  writeFileSync(file, '{}')
+  const agent = await SerfAgent.run(t, { program: 'folkmoot', name: 'n1', flags: [`-config-file=${file}`] })
+  const reload = (settings: object, line: string) => {
+    writeFileSync(file, JSON.stringify(settings))
+    agent.child.kill('SIGHUP')
+    return agent.prints(line)
+  }
+  const warning = '[WARN] agent: These changed settings need a restart:'
+  await reload({ tags: { zone: 'b' } }, 'EventMemberUpdate')
+  assert.ok(!agent.output.includes(warning), agent.output)
+  const secrets = { encrypt_key: Buffer.alloc(32, 7).toString('base64'), rpc_auth: 'secret-token' }
+  await reload(secrets, `${warning} encrypt_key, rpc_auth\n`)
+  await reload({ ...secrets, retry_join: ['127.0.0.1'] }, `${warning} encrypt_key, retry_join, rpc_auth\n`)
+  for (const secret of Object.values(secrets)) assert.ok(!agent.output.includes(secret), agent.output)
+})
+
 test('TestCommandRun_joinFail: exits with status 1 if the join at startup fails', async () => {
   const ip = freshIp()
   const { stdout, exit } = await run('folkmoot', [

@@ -1,7 +1,7 @@
 /** The configuration of the agent from files and flags. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type ConfigFiles, configure } from '../../../../src/agent/config/config.ts'
+import { type ConfigFiles, changesNeedingRestart, configure } from '../../../../src/agent/config/config.ts'
 import { ConfigError, readLayer } from '../../../../src/agent/config/config-files.ts'
 import { agentFlags } from '../../../../src/agent/config/settings.ts'
 import { withPort } from '../../../../src/agent/go/addresses.ts'
@@ -37,6 +37,32 @@ test("uses the defaults of Serf's agent", () => {
   )
   assert.equal(shown.bind, '0.0.0.0:7946')
 })
+
+const RELOADED = {
+  log_level: 'ERR',
+  event_handlers: ['true'],
+  tags: { zone: 'b' },
+  role: 'db',
+  leave_on_terminate: true,
+  skip_leave_on_interrupt: true,
+}
+for (const [change, before, after, names] of [
+  ['an added setting', {}, { replay_on_join: true }, ['replay_on_join']],
+  ['a removed setting', { expect: 3 }, {}, ['expect']],
+  ['another list', { retry_join: ['a'] }, { retry_join: ['b'] }, ['retry_join']],
+  ['the same list', { retry_join: ['a'] }, { retry_join: ['a'] }, []],
+  ['the same duration', { retry_interval: '60s' }, { retry_interval: '1m' }, []],
+  ['empty values', {}, { retry_join: [], label: '', replay_on_join: false }, []],
+  ['a setting that a flag overrides', { node_name: 'a' }, { node_name: 'b' }, []],
+  ['a setting without an effect', {}, { enable_compression: true }, []],
+  ['the settings that it applies', {}, RELOADED, []],
+] as const)
+  test(`a reload needs ${names.length > 0 ? 'a' : 'no'} restart for ${change}`, () => {
+    const [running, reloaded] = [before, after].map((settings) =>
+      config(['-node=n1', '-config-file=a.json'], { 'a.json': JSON.stringify(settings) }),
+    )
+    assert.deepEqual(changesNeedingRestart(running, reloaded), names)
+  })
 
 test('adds port 7946 to a bind address without a port', () => {
   assert.equal(withPort('0.0.0.0', 7946), '0.0.0.0:7946')
