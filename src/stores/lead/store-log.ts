@@ -30,6 +30,7 @@ export class Outages {
     silence: Number.NEGATIVE_INFINITY,
     failure: Number.NEGATIVE_INFINITY,
     overload: Number.NEGATIVE_INFINITY,
+    damage: Number.NEGATIVE_INFINITY,
   }
   /** Whether an outage was reported and its end was not. */
   #isReported = false
@@ -62,10 +63,15 @@ export class Outages {
     this.#report('overload', message)
   }
 
-  #report(kind: 'silence' | 'failure' | 'overload', message: string): void {
+  /** A failure that an operator may have to repair. A request that succeeds does not show its end. */
+  recordDamage(message: string): void {
+    this.#report('damage', message)
+  }
+
+  #report(kind: 'silence' | 'failure' | 'overload' | 'damage', message: string): void {
     if (TIMERS.now() - this.#reportedAt[kind] < REPORT_INTERVAL_MS) return
     this.#reportedAt[kind] = TIMERS.now()
-    if (kind !== 'overload') this.#isReported = true
+    if (kind === 'silence' || kind === 'failure') this.#isReported = true
     warn(undefined, message, this.#logger)
   }
 }

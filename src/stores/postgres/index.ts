@@ -2,10 +2,11 @@
 import { InvalidArgument, InvalidOption } from '../../errors/errors.ts'
 import type { Logger } from '../../options/options.ts'
 import { assertKnownOptions } from '../../options/validation.ts'
+import { warn } from '../../system/event-loop.ts'
 import { storeLogger } from '../lead/store-log.ts'
 import { Database } from './database.ts'
 import { LeaseTable } from './lease-table.ts'
-import type { PostgresPool } from './pool.ts'
+import { ignoresPasswordFunction, type PostgresPool } from './pool.ts'
 import { Postgres } from './postgres-store.ts'
 import { TableName } from './table-name.ts'
 
@@ -30,6 +31,8 @@ export interface PostgresOptions {
 
 /** PostgreSQL silently truncates longer identifiers. */
 const MAX_IDENTIFIER_BYTES = 63
+const IGNORED_PASSWORD =
+  'postgres: pg never calls the password function of a pool that has a connectionString. Pass host, user and database instead'
 
 /**
  * Leader election through a `Pool` of the package `pg`.
@@ -50,6 +53,7 @@ export function postgres(pool: PostgresPool, options: PostgresOptions = {}): Pos
   if (schema !== undefined) assertIdentifier('schema', schema)
   assertIdentifier('table', table)
   const logger = storeLogger(options.logger)
+  if (ignoresPasswordFunction(pool)) warn(undefined, IGNORED_PASSWORD, logger)
   return new Postgres(
     new LeaseTable(new Database(pool, logger), new TableName(schema, table, logger)),
     logger,

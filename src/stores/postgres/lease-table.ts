@@ -128,7 +128,7 @@ export class LeaseTable {
   /** Rows are inserted in one order, so that two processes cannot deadlock. */
   async #take(leases: readonly Lease[]): Promise<unknown[]> {
     const table = this.name
-    const text = `,
+    const text = `, ${keyGuardOf(table)},
       free AS (SELECT name FROM ${table} WHERE name = ANY ($1) AND ${IS_FREE} FOR UPDATE SKIP LOCKED),
       taken AS (
         UPDATE ${table}
@@ -160,7 +160,7 @@ export class LeaseTable {
 
   async #update({ purpose, set, where }: Update, leases: readonly Lease[]): Promise<Updated[]> {
     const table = this.name
-    const text = `,
+    const text = `${purpose === 'a renewal' ? `, ${keyGuardOf(table)}` : ''},
       own AS (SELECT asked.* FROM ${table} AS lease JOIN asked ON ${where} FOR NO KEY UPDATE OF lease SKIP LOCKED),
       updated AS (UPDATE ${table} SET ${set} FROM own WHERE ${where} RETURNING place)
       SELECT place::text, NULL AS namesake, 'updated' AS outcome FROM updated
@@ -194,8 +194,18 @@ export class LeaseTable {
         for (const lease of leases) lease.onSent?.()
       },
       create: this.#name.creation,
+      missingKeyWarning: this.#name.missingKeyWarning,
     })
   }
+}
+
+/**
+ * Inserts nothing, but fails its statement unless names are unique. `pg_restore` adds the primary key
+ * last, and a name with two rows would have two leaders. The real insert names no index, since it would
+ * then fail on the other index if a concurrent insert has the same token.
+ */
+function keyGuardOf(table: string): string {
+  return `key_guard AS (INSERT INTO ${table} (name) SELECT '' WHERE false ON CONFLICT (name) DO NOTHING)`
 }
 
 function timeoutOf(leases: readonly Lease[]): number {

@@ -43,6 +43,10 @@ export class TableName {
       expires_at timestamptz NOT NULL, data jsonb NOT NULL, UNIQUE (name, token))`
   }
 
+  get missingKeyWarning(): string {
+    return `postgres: this process cannot lead, because ${this.quoted} has no primary key. Unless a restore is still running, delete all but one row of each name, and run: ALTER TABLE ${this.quoted} ADD PRIMARY KEY (name)`
+  }
+
   get namesakeValues(): readonly unknown[] {
     return [this.#looksForNamesakes ? this.#table : null, this.#schema]
   }

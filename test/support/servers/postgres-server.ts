@@ -74,6 +74,11 @@ export class PostgresServer {
     return name
   }
 
+  /** Runs a client program on a database. Relative paths are in the server's temporary folder. */
+  async run(program: 'pg_dump' | 'pg_restore', database: string, ...args: string[]): Promise<void> {
+    await promisify(execFile)(programOf(program), ['--dbname', this.url(database), ...args], this.#options)
+  }
+
   /** Stops it without a checkpoint, so that it has to recover as after a crash. */
   async crash(): Promise<void> {
     if (this.#postmaster !== undefined) await quit(this.#postmaster)

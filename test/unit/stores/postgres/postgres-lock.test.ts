@@ -13,7 +13,7 @@ import { outcomeOf, VirtualTime } from '../virtual-time.ts'
 
 const PATTERNS = {
   schema: /regclass/,
-  take: /INSERT/,
+  take: /SET holder = session/,
   write: /SET data/,
   release: /SET holder = NULL/,
   renewal: /SET expires_at/,
