@@ -5,16 +5,18 @@ import { InboundLink } from '../../../src/links/receiving/inbound-link.ts'
 import { Peer } from '../../../src/links/sending/peer.ts'
 import { Backlog } from '../../../src/socket-io/backlog.ts'
 import { type LinkProcess, LinkWorld } from '../../support/link-world.ts'
+import { holdsDrain } from './holds-drain.ts'
 import { numbers, pair, resultOf, WITH_KEY } from './scene.ts'
 
 /** The steps of `drain()` after the leave. */
-async function drain({ links: { ending }, host: { world } }: LinkProcess, deadlineMs = 60_000) {
+async function drain({ links, host: { world } }: LinkProcess, deadlineMs = 60_000) {
+  const { ending } = links
   const startedAt = world.now
   let how = 'deadline'
   world.microtasks = 32
   void (async () => {
     await ending.finishReceiving()
-    await ending.finishSending()
+    await ending.finishSending(holdsDrain(links))
     how = ending.mayLackSince(startedAt) ? 'undelivered' : 'done'
   })()
   await world.run(deadlineMs, () => how !== 'deadline')

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FEATURE } from '../../../src/links/frames/hello.ts'
 import { encodeFrame, FRAME } from '../../../src/links/frames/protocol.ts'
+import { holdsDrain } from './holds-drain.ts'
 import { accepted, hello, linked, Script, watch } from './scripted.ts'
 
 for (const wait of ['flush', 'settleMessages', 'finishSending'] as const) {
@@ -160,7 +161,7 @@ test('handled() waits for the calls so far, and finishSending() for all', async 
   const { a, link, run, hold } = await accepted()
   const { finish } = hold('t', { concurrency: 1 })
   await link.send('message t', 'message t')
-  const waits = [watch(a.links.ending.handled()), watch(a.links.ending.finishSending())]
+  const waits = [watch(a.links.ending.handled()), watch(a.links.ending.finishSending(holdsDrain(a.links)))]
   await link.send('message t')
   for (const expected of ['pending,pending', 'resolved,pending', 'resolved,resolved']) {
     await finish()
@@ -259,4 +260,18 @@ test('finishReceiving() waits for a handler whose link has ended', async () => {
   await finish()
   await run(5)
   assert.equal(ended.state, 'resolved')
+})
+
+test('announceDrain() waits until the caller has sent its recalls, and only unstarted ones succeed', async () => {
+  const { a, link, run, hold } = await accepted()
+  hold('t', { concurrency: 1 })
+  await link.send('request t #1', 'request t #2')
+  const announced = watch(a.links.ending.announceDrain(5_000).then((isConfirmed) => assert.ok(isConfirmed)))
+  await run(1_000)
+  assert.equal(link.take('draining'), 'draining')
+  assert.equal(announced.state, 'pending')
+  await link.send('recall #1', 'recall #2', 'recall #2', 'recall #9', 'recallsDone')
+  await run(5)
+  assert.equal(link.take('failure', 'recallsDone'), 'failure recalled #2, recallsDone')
+  assert.equal(announced.state, 'resolved')
 })
