@@ -8,9 +8,21 @@ const histories = Object.keys(PROGRAMS).flatMap((program) => [
   [`messages/${program}/consumer-drain`, 1],
 ])
 
-testSample(Object.fromEntries(histories), {
-  // Without this, a drain does not wait for its queues.
-  methods: ['async finishSending(isBusy = () => false) {'],
-  row: 'messages/pipeline/pause-drain',
-  figure: 'lost messages',
-})
+/** In its sixth history, the deadline cuts off the consumer. */
+const CUT_OFF_ROW = 'messages/pipeline/consumer-drain'
+
+testSample(
+  { ...Object.fromEntries(histories), [CUT_OFF_ROW]: 6 },
+  {
+    // Without this, a drain does not wait for its queues.
+    methods: ['async finishSending(isBusy = () => false) {'],
+    row: 'messages/pipeline/pause-drain',
+    figure: 'unfinished drains',
+  },
+  {
+    methods: ['function resultOf(ofUntil, isLate, mayLackMessages) {'],
+    result: '"done"',
+    row: CUT_OFF_ROW,
+    figure: 'lost although the drain was done',
+  },
+)

@@ -14,12 +14,14 @@ import { simulatedRows } from '../../tools/comparison/simulated/rows.ts'
 interface Damage {
   /** These methods return at once. Each is given as its first line in the bundle of the previous release. */
   readonly methods: readonly string[]
+  /** The code of the value that they return. */
+  readonly result?: string
   readonly row: string
   readonly figure: string
 }
 
 /** `histories` has the number for each row. */
-export function testSample(histories: Readonly<Record<string, number>>, damage: Damage): void {
+export function testSample(histories: Readonly<Record<string, number>>, ...damages: Damage[]): void {
   describe(`beside ${PREVIOUS_RELEASE}`, { skip: withoutReleased }, () => {
     const rows = simulatedRows(suiteScope())
     const rowOf = (name: string): Row =>
@@ -32,17 +34,18 @@ export function testSample(histories: Readonly<Record<string, number>>, damage: 
         assert.ok(verdicts.includes('met') && !verdicts.includes('worse'), tableOf(lines))
       })
 
-    test(`a damaged build fails ${damage.row}`, async (t) => {
-      const row = { ...rowOf(damage.row), histories: histories[damage.row], maxHistories: 0 }
-      const lines = await compare(row, { seed: FIXED_SEED, folder: damagedRelease(damage.methods) })
-      t.diagnostic(tableOf(lines))
-      assert.equal(lines.find(({ figure }) => figure === damage.figure)?.verdict, 'worse')
-    })
+    for (const damage of damages)
+      test(`a damaged build fails ${damage.row}`, async (t) => {
+        const row = { ...rowOf(damage.row), histories: histories[damage.row], maxHistories: 0 }
+        const lines = await compare(row, { seed: FIXED_SEED, folder: damagedRelease(damage) })
+        t.diagnostic(tableOf(lines))
+        assert.equal(lines.find(({ figure }) => figure === damage.figure)?.verdict, 'worse')
+      })
   })
 }
 
 /** Returns the folder of a copy. Unlike the source, a release never changes, so the quotes stay valid. */
-function damagedRelease(methods: readonly string[]): string {
+function damagedRelease({ methods, result = '' }: Damage): string {
   const [released, copy] = [releasedFolder(PREVIOUS_RELEASE), temporaryFolder('damaged-')]
   for (const path of ['package.json', 'lib'])
     cpSync(join(released, path), join(copy, path), { recursive: true })
@@ -53,7 +56,7 @@ function damagedRelease(methods: readonly string[]): string {
     for (const method of methods) {
       const text = readFileSync(file, 'utf8')
       if (!text.includes(method)) continue
-      writeFileSync(file, text.replaceAll(method, `${method} return;`))
+      writeFileSync(file, text.replaceAll(method, `${method} return ${result};`))
       missing.delete(method)
     }
   }
