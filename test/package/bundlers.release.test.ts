@@ -100,6 +100,37 @@ for (const [bundler, main] of [
   })
 }
 
+const REFUSED_JOIN = `import { BindFailed, Cluster, JoinRefused } from 'folkmoot'
+class Minified {}
+const create = (key) =>
+  Cluster.create({ nodeName: 'n' + key, bind: '127.0.0.1:0', encryptionKeys: [Buffer.alloc(32, key)], threads: process.argv[2] })
+const [one, two] = [await create(1), await create(2)]
+const error = await two.join(['127.0.0.1:' + one.localMember().port]).catch((error) => error)
+console.log(error.name, error.code, error instanceof JoinRefused, error instanceof BindFailed, new Minified().constructor.name !== 'Minified')
+await Promise.all([one.shutdown(), two.shutdown()])
+`
+const ROLLUP_MINIFIER =
+  "{ renderChunk: async (code) => (await import('esbuild')).transform(code, { minify: true, format: 'esm' }).then((result) => result.code) }"
+
+for (const [bundler, setting, addition] of [
+  ['esbuild', 'bundle: true', ', minify: true'],
+  ['Vite', 'ssr: true', ', minify: true'],
+  ['rolldown', "format: 'esm'", ', minify: true'],
+  ['Rollup', 'commonjs()', `, ${ROLLUP_MINIFIER}`],
+  ['webpack', "mode: 'production'", ''],
+])
+  test(`errors keep their class, name and code in a minified bundle of ${bundler}`, { skip }, async (t) => {
+    const file = bundler === 'Vite' ? 'vite.config.mjs' : 'build.mjs'
+    const build = recipe(bundler).replace(setting, setting + addition)
+    const folder = await bundlerFolder(t, { 'main.js': REFUSED_JOIN, [file]: build })
+    const vite = join(await bundlers(), 'node_modules', 'vite', 'bin', 'vite.js')
+    await run(process.execPath, bundler === 'Vite' ? [vite, 'build'] : [file], { cwd: folder })
+    const main = bundler === 'webpack' ? 'main.mjs' : 'main.js'
+    const home = moveAway(t, join(folder, bundler === 'webpack' || bundler === 'Vite' ? 'dist' : 'out'), main)
+    for (const threads of ['per-actor', 'one'])
+      assert.match(await start(home, main, threads), /^JoinRefused ERR_JOIN_REFUSED true false true$/m)
+  })
+
 test('runs a CommonJS bundle of esbuild', { skip }, async (t) => {
   const build = recipe('esbuild')
     .replace("format: 'esm'", "format: 'cjs', logLevel: 'error'")

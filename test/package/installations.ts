@@ -201,6 +201,17 @@ export async function hosts(): Promise<string> {
   })
 }
 
+/** A folder with SvelteKit and Nitro, installed from their own lock file. */
+export async function frameworks(): Promise<string> {
+  const fixture = 'test/package/frameworks'
+  return await kept('frameworks', hashOf(fixture), async (folder) => {
+    cpSync(join(root, fixture), folder, { recursive: true })
+    await run('npm', ['ci', '--ignore-scripts', '--prefer-offline', '--no-audit', '--no-fund'], {
+      cwd: folder,
+    })
+  })
+}
+
 /** The binary for one of `NODE_LINES`: the build of conda-forge, where `micromamba` is installed. */
 export async function nodeBinary(line: string): Promise<string> {
   const version = NODE_VERSIONS[line]

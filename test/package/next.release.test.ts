@@ -119,15 +119,19 @@ if (IS_RELEASE) {
 
   test('leaves and exits on SIGTERM under next start', { skip }, async (t) => {
     const folder = await project(t, 'export default {}\n', blockUnder('Next.js', 'js'))
-    writeFileSync(join(folder, 'instrumentation.js'), blockUnder('Leaving on SIGTERM', 'js'))
+    writeFileSync(
+      join(folder, 'instrumentation.js'),
+      blockUnder('Leaving on SIGTERM', 'js').replace('...network,', "$& bind: '127.0.0.1:0',"),
+    )
     await run(process.execPath, [await next(), 'build'], {
       cwd: folder,
       env: { NEXT_TELEMETRY_DISABLED: '1' },
     })
-    const peer = await tolerantMember(t, { nodeName: 'peer' })
+    const CLUSTER_KEY = Buffer.alloc(32, 1).toString('base64')
+    const peer = await tolerantMember(t, { nodeName: 'peer', encryptionKeys: [CLUSTER_KEY] })
     const [, variable, value] =
       /^(\w+)=(\w+) next start$/m.exec(blockUnder('Leaving on SIGTERM', 'sh')) ?? assert.fail()
-    const env = { [variable]: value, SEEDS: addressOf(peer) }
+    const env = { [variable]: value, SEEDS: addressOf(peer), CLUSTER_KEY }
     await serving(
       folder,
       [await next(), 'start', '--hostname=127.0.0.1'],

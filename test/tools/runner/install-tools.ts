@@ -7,6 +7,7 @@ import { dirname } from 'node:path'
 import {
   bundlers,
   consumer,
+  frameworks,
   hosts,
   NODE_LINES,
   nodeBinary,
@@ -22,5 +23,11 @@ async function installNodes(): Promise<void> {
   if (isFull) await officialNode('26')
 }
 
-await Promise.all([installNodes(), isFull && hosts(), consumer(), IS_RELEASE && bundlers()])
+await Promise.all([
+  installNodes(),
+  isFull && hosts(),
+  consumer(),
+  IS_RELEASE && bundlers(),
+  IS_RELEASE && frameworks(),
+])
 for (const release of TESTED_RELEASES) releasedFolder(release)
