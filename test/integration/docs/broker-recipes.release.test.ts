@@ -45,6 +45,7 @@ test('streams what a script publishes, and ends the streams at a drain', unix, a
   assert.deepEqual(changes, ['resync'])
 
   await server.ends('SIGTERM')
+  assert.doesNotMatch(server.output, /the result is "deadline"/)
   assert.equal(await sports.text(), 'data: "goal\\n\\ndata: 2"\n\n')
 })
 

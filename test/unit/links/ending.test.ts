@@ -266,7 +266,9 @@ test('announceDrain() waits until the caller has sent its recalls, and only unst
   const { a, link, run, hold } = await accepted()
   hold('t', { concurrency: 1 })
   await link.send('request t #1', 'request t #2')
-  const announced = watch(a.links.ending.announceDrain(5_000).then((isConfirmed) => assert.ok(isConfirmed)))
+  const announced = watch(
+    a.links.ending.announceDrain(5_000).then<void>((isConfirmed) => assert.ok(isConfirmed)),
+  )
   await run(1_000)
   assert.equal(link.take('draining'), 'draining')
   assert.equal(announced.state, 'pending')
