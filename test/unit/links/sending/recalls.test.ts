@@ -8,14 +8,16 @@ async function scene() {
   const recalled: number[] = []
   const call = (order: number) =>
     watch(
-      all.a.links.sender.request('b', 't', '', undefined, {
-        method: 'requestOwner',
-        hasTimeout: false,
-        order,
-        keepFrame: () => undefined,
-        canMove: () => movable.has(order),
-        onRecalled: () => void recalled.push(order),
-      }),
+      all.a.links.sender
+        .request('b', 't', '', undefined, {
+          method: 'requestOwner',
+          hasTimeout: false,
+          order,
+          keepFrame: () => undefined,
+          canMove: () => movable.has(order),
+          onRecalled: () => void recalled.push(order),
+        })
+        .then<void>(() => undefined),
     )
   return { ...all, movable, recalled, call, sent: () => all.link.take('request', 'recall', 'recallsDone') }
 }
