@@ -65,7 +65,6 @@ export async function continueMember(
     const restored = await actorSet.restore()
     // The options of another process can name another address and port.
     const bindPort = settings.bindPort || old.bindPort
-    await bind(actorSet, bindPort)
     const hasOwnAddress = state.shared !== undefined && isAddressFixed(settings)
     const ip = (await advertisedAddressAfterCrash(settings, hasOwnAddress ? '' : old.ip)) || old.ip
     const self = { ...old, ip, bindPort, port: settings.advertisePort || bindPort }
@@ -78,7 +77,14 @@ export async function continueMember(
       // Other processes of the share may lack some of them.
       actorSet.actors.tell({ type: 'recent-events', bytes: userEvents.recent, summary: userEvents.summary })
     }
-    await actorSet.begin(self, restoredAfter(restored, last, crash))
+    const start = restoredAfter(restored, last, crash)
+    // The member is silent by now, and each call to its thread waits for a turn of a busy application.
+    const hasBegun =
+      state.shared !== undefined && (await actorSet.actors.takeOver(settings.bindIp, self, start))
+    if (!hasBegun) {
+      await bind(actorSet, bindPort)
+      await actorSet.begin(self, start)
+    }
     return { actorSet, self }
   } catch (error) {
     await actorSet.end()

@@ -20,6 +20,8 @@ export interface Placement {
   begin(actor: 'gossip' | 'detector', self: Self, restored?: RestoredState): Promise<void>
   /** Prepares the other processes of a share to take over. Returns whether there are any. */
   handOver(): Promise<boolean>
+  /** Binds and begins a shared member in one call. Returns false, with nothing bound, if that is not possible. */
+  takeOver(bindIp: string, self: Self, restored: RestoredState): Promise<boolean>
   /** Stops the actors and their threads. */
   close(): Promise<void>
 }
@@ -49,6 +51,7 @@ export function placementOf(runtimes: Runtimes): Placement {
     unlisten: () => here('gossip').unlisten(),
     begin: (actor, self, restored) => here(actor).begin(self, restored),
     handOver: async () => false,
+    takeOver: async () => false,
     close: () => runtimes.close(),
   }
 }

@@ -30,6 +30,7 @@ const TICK_INTERVAL_MS = 1_000
 const HAND_OVER_TICK_INTERVAL_MS = 50
 /** The time for the other processes to read their last messages. */
 const CLOSE_TIMEOUT_MS = 300
+const START_ORDER = ['gossip', 'detector'] as const
 
 export class Host {
   readonly #settings: Settings
@@ -72,7 +73,7 @@ export class Host {
    * Wraps the actors for the main thread of this process. Others can attach once they have begun.
    */
   serve(member: Placement): Placement {
-    return {
+    const served: Placement = {
       ...member,
       ask: (command) => {
         const state = this.#state
@@ -97,8 +98,18 @@ export class Host {
         this.#tickEvery(HAND_OVER_TICK_INTERVAL_MS)
         return new Promise<boolean>((resolve) => this.#state?.handOver(resolve))
       },
+      takeOver: async (bindIp, self, restored) => {
+        for (const actor of START_ORDER) {
+          if ((await member.listen(actor, bindIp, self.bindPort)).ok) continue
+          await member.unlisten()
+          return false
+        }
+        for (const actor of START_ORDER) await served.begin(actor, self, restored)
+        return true
+      },
       close: () => this.#close(member),
     }
+    return served
   }
 
   accept(socket: Socket): void {

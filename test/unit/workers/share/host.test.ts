@@ -29,6 +29,7 @@ function hostOf(t: TestContext, build = BUILD) {
     relay: () => undefined,
     listen: async () => ({ ok: true, port: 1 }),
     unlisten: async () => undefined,
+    takeOver: async () => false,
     begin: async (actor) => void calls.push(actor),
     handOver: async () => false,
     close: async () => void calls.push('close'),
