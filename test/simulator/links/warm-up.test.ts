@@ -121,3 +121,14 @@ test('rejects invalid options', async (t) => {
     await assert.rejects(Reflect.apply(cluster.warmUp, cluster, [options]), { code: 'ERR_INVALID_ARGUMENT' })
   assert.deepEqual(cluster.links(), [])
 })
+
+test('gets a return link again after the earlier one was closed', async (t) => {
+  const { sim, clusters } = await scene(t, { nodes: 2 })
+  const [newcomer, sender] = clusters
+  await sim.settled(sender.request('n1', 'echo'))
+  await sim.settled(newcomer.warmUp())
+  await sim.advance('6m')
+  assert.deepEqual(newcomer.links(), [])
+  await sim.settled(newcomer.warmUp())
+  assert.deepEqual(linksOf(newcomer, 'inbound'), ['n2 direct'])
+})

@@ -18,3 +18,16 @@ test('forgets the pings of a notice when the next one begins', () => {
   lone.receive(writeAck(second, null))
   assert.deepEqual([lone.stats()['ack.stray'], lone.stats()['tags-notice.acked']], [1, 1])
 })
+
+test('sends news to a peer that is added while the news is recent, and to no later one', () => {
+  const lone = new LoneDetector({ probeInterval: 3_600_000 })
+  const receivers = () => lone.sent().flatMap(({ to, ping }) => (ping === undefined ? [] : [to]))
+  lone.mail({ type: 'news', messages: [Uint8Array.of(8, 0)], openMs: 50 })
+  lone.peer(1, 'alive')
+  lone.advance(50)
+  assert.equal(receivers().length, 1)
+  assert.equal(lone.stats()['news.sent'], 1)
+  lone.peer(2, 'alive')
+  lone.advance(50)
+  assert.deepEqual(receivers(), [])
+})
