@@ -33,7 +33,10 @@ const QUEUES = ['membership', 'intents'] as const
 type Queue = (typeof QUEUES)[number]
 
 interface Services {
-  readonly settings: Pick<Settings, 'extraGossipRounds' | 'gossipInterval' | 'probeInterval'>
+  readonly settings: Pick<
+    Settings,
+    'extraGossipRounds' | 'gossipInterval' | 'probeInterval' | 'pushPullInterval'
+  >
   readonly clock: Clock
   readonly self: LocalNode
   readonly members: MemberTable
@@ -62,7 +65,8 @@ export class DirectNews implements TimedPart {
   get isOn(): boolean {
     const { members, settings } = this.#services
     const hasSize = isLargeCluster(members.aliveCount) && members.aliveCount - 1 <= MAX_NOTIFIED_PEERS
-    return hasSize && settings.extraGossipRounds > 0
+    // Newcomers that join together miss each other's news, and only digests and push/pulls repair that.
+    return hasSize && settings.extraGossipRounds > 0 && settings.pushPullInterval > 0
   }
 
   /** Whether the recent news is this node's join. */

@@ -1,6 +1,7 @@
 /** Above 33 members, a member sends its join, tags and leave to all others, and nobody forwards them. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { simulate } from 'folkmoot/simulator'
 import { CountedCluster } from '../../../support/simulated/counted-cluster.ts'
 import { restingCluster } from './resting-cluster.ts'
 
@@ -58,7 +59,10 @@ test('completes a deploy at 20% packet loss without a failure', async (t) => {
 
 test('repeats new tags to a member that was unreachable, without the help of digests', async (t) => {
   const { sim, untilAll, failed } = await restingCluster(t, MEMBERS, { pushPullInterval: 0 })
-  const [, absent, changing] = sim.nodes
+  const [, absent] = sim.nodes
+  // Only a member with push/pulls sends direct news.
+  const [changing] = await sim.start(1, { pushPullInterval: 86_400_000 })
+  await sim.advance('5s')
   sim.cut(changing, absent, 'udp')
   await sim.settled(changing.cluster.setTags({ state: 'ready' }))
   await sim.advance('1s')
@@ -67,6 +71,21 @@ test('repeats new tags to a member that was unreachable, without the help of dig
   const tookMs = await untilAll(({ cluster }) => cluster.member(changing.name)?.tags.state === 'ready')
   assert.ok(tookMs <= 1_000, `${tookMs} ms`)
   assert.deepEqual([...failed], [])
+})
+
+test('introduces newcomers that join together through different seeds, with pushPullInterval: 0', async (t) => {
+  const sim = await simulate({ nodes: 1, pool: 'apart', options: { pushPullInterval: 0 } })
+  t.after(() => sim.end())
+  while (sim.nodes.length < 35) {
+    await sim.start(1, { seeds: [sim.nodes[0].address] })
+    await sim.advance(100)
+  }
+  await sim.advance('3s')
+  const pair = await sim.start(2)
+  await sim.settled(Promise.all(pair.map(({ cluster }, i) => cluster.join([sim.nodes[i].address]))))
+  await sim.advance('3s')
+  assert.equal(pair[0].cluster.member(pair[1].name)?.status, 'alive')
+  assert.equal(pair[1].cluster.member(pair[0].name)?.status, 'alive')
 })
 
 test('tells a member of new tags although their origin never reaches it', async (t) => {
