@@ -190,7 +190,7 @@ export type ResyncCause =
 
 /**
  * This member may have missed events or messages. Discard or reload any state that they keep up to
- * date, such as a cache.
+ * date, such as a cache. It is also emitted if others may have owned this member's keys.
  */
 export interface Resync {
   readonly type: 'resync'

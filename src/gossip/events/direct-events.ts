@@ -16,9 +16,8 @@ import { isLargeCluster } from '../../util/stress.ts'
 import { COMPOUND } from '../../wire/framing/framing.ts'
 import { makeCompound } from '../../wire/framing/packet.ts'
 import { FAN_OUT_FLAG } from '../../wire/messages/fan-out-flag.ts'
-import { advertisesLinks } from '../../wire/messages/link-opener.ts'
 import type { GossipContext } from '../context.ts'
-import type { MemberTable } from '../table/member-table.ts'
+import { hasLinks } from '../table/link-support.ts'
 
 /** A packet that is not full waits this long per receiver, which bounds the datagram rate. */
 const BATCH_MS_PER_RECEIVER = 0.7
@@ -28,15 +27,6 @@ const MAX_PACKETS_PER_ROUND = 4
 const REPEAT_AFTER_MS = 120
 /** Events are gossiped for this many probe intervals after a report of loss. Each probe renews the report. */
 const LOSS_TTL_PROBES = 3
-/** Positions of the lowest and highest Serf protocol among a member's versions. */
-const DELEGATE_MIN = 3
-const DELEGATE_MAX = 4
-
-/** Whether a member advertises support for links. All such members can also request missing events. */
-export function hasLinks(members: MemberTable, row: number): boolean {
-  const versions = members.versions.bytes(members.versionSet.get(row))
-  return advertisesLinks(versions[DELEGATE_MIN], versions[DELEGATE_MAX])
-}
 
 export class DirectEvents implements TimedPart {
   readonly #context: GossipContext

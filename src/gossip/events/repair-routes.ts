@@ -6,9 +6,9 @@ import { MESSAGE } from '../../wire/message-types.ts'
 import { writeRelay } from '../../wire/messages/queries.ts'
 import { Writer } from '../../wire/msgpack/writer.ts'
 import type { GossipContext } from '../context.ts'
+import { hasLinks } from '../table/link-support.ts'
 import { chooseRows } from '../table/node-list.ts'
 import { isActive } from '../table/protocol-rules.ts'
-import { hasLinks } from './direct-events.ts'
 
 /** Members that are known to run Folkmoot. Beyond this, the oldest entry is evicted. */
 const MAX_PEERS = 1_024

@@ -6,7 +6,7 @@
  * Serf agents close a watch connection, so a Folkmoot member ranks them last. They are not left out,
  * because an agent of Folkmoot looks like one of Serf until its process stamp arrives.
  */
-import { hasLinks } from '../events/direct-events.ts'
+import { hasLinks } from '../table/link-support.ts'
 import type { MemberTable } from '../table/member-table.ts'
 import { isActive, NODE_STATE } from '../table/protocol-rules.ts'
 

@@ -58,7 +58,13 @@ const ALL_EXAMPLES = 'docs/examples.'
 const MAX_FILES = 30
 
 /** Titles of tests that expect a result which was wrong or is no longer supported, with the reason. */
-export const OUTDATED_TESTS = new Map<string, string>()
+export const OUTDATED_TESTS = new Map<string, string>([
+  ['is emitted when events cannot be recovered', 'the pause itself causes an earlier resync'],
+  [
+    'emits resync for any member on each member that has missed events of exited senders',
+    'the absence causes a second resync',
+  ],
+])
 
 /** Returns the directory `dist` of the copy. */
 function copyRelease(): string {

@@ -32,5 +32,6 @@ test('emits resync for any member on each member that has missed events of exite
     })
   sim.heal()
   await sim.advance(3 * hour)
-  assert.deepEqual(resynced.sort(), ['n4', 'n5'])
+  // One is for the events, and one for the absence. The witness was alone, so its cause is `connection`.
+  assert.deepEqual(resynced.sort(), ['n4', 'n4', 'n5', 'n5'])
 })

@@ -55,7 +55,8 @@ test('is emitted when events cannot be recovered', async (t) => {
   await sim.settled(Promise.all(Array.from({ length: 9_000 }, () => cluster.userEvent('invalidate'))))
   await sim.advance('30s')
   cache.resume()
-  await sim.until(() => causes.includes('events-lost'))
+  // The first one is for the pause itself.
+  await sim.until(() => causes.filter((cause) => cause === 'events-lost').length > 1)
   assert.deepEqual(members.at(-1), [others[0].name])
 })
 

@@ -11,6 +11,7 @@ import {
   writeMemberRecord,
   writeUserEvent,
 } from '../../../../src/mail/event-records.ts'
+import { SummedEvents } from '../../../../src/mail/event-summary.ts'
 import type { EventDelivery, MirrorUpdate } from '../../../../src/mail/mail.ts'
 import { ByteBuffer } from '../../../../src/util/byte-buffer.ts'
 import { ReceivedEvents } from '../../../../workers/share/received-events.ts'
@@ -248,4 +249,17 @@ test('a process that detaches gets nothing more, and one that attaches learns of
   shared.facades.detach(1)
   shared.userEvent(1)
   assert.deepEqual(shared.heard(1), [`${memberJoin} m0`])
+})
+
+test('a process that reattaches after an absence of the member learns of it, and a new process does not', () => {
+  const shared = new Shared()
+  const received = new SummedEvents().summary
+  shared.member('m0', 0)
+  shared.facades.attach({ type: 'attach', slot: 1, received })
+  const isTold = (slot: number) => shared.got.get(slot)?.some((mail) => 'hasUncountedLoss' in mail)
+  assert.equal(isTold(1), false)
+  shared.facades.notice({ type: 'uncounted-loss' })
+  shared.facades.attach({ type: 'attach', slot: 2, received })
+  shared.facades.attach({ type: 'attach', slot: 3 })
+  assert.deepEqual([0, 1, 2, 3].filter(isTold), [0, 1, 2])
 })
