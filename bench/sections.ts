@@ -154,6 +154,13 @@ export const SECTIONS: readonly Section[] = [
     load: () => import('./sections/idle.ts'),
   },
   {
+    name: 'jobs',
+    about: 'requestAny() and streams beside NATS and HTTPS',
+    minutes: 4,
+    uses: ['NATS'],
+    load: () => import('./sections/jobs.ts'),
+  },
+  {
     name: 'first-requests',
     about: 'the first seconds of one new process, and of five',
     minutes: 7,

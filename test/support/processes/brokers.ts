@@ -1,15 +1,15 @@
 /** Servers of NATS and Redis on loopback. Debian's packages are `nats-server` and `redis-server`. */
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { devNull, tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { temporaryFolder } from '../local.ts'
 import { killAtExit } from './child-process.ts'
 
 export const HOST = '127.0.0.1'
 
-export type BrokerName = 'NATS' | 'Redis' | 'Redis+TLS'
+export type BrokerName = 'NATS' | 'JetStream' | 'Redis' | 'Redis+TLS'
 
 interface Broker {
   command: string
@@ -24,16 +24,25 @@ const REDIS: Broker = {
   ready: 'Ready to accept connections',
 }
 
+const NATS: Broker = {
+  command: 'nats-server',
+  args: (port) => ['-a', HOST, '-p', port],
+  ready: 'Server is ready',
+}
+
 const BROKERS: Readonly<Record<BrokerName, Broker>> = {
-  NATS: { command: 'nats-server', args: (port) => ['-a', HOST, '-p', port], ready: 'Server is ready' },
+  NATS,
+  JetStream: {
+    ...NATS,
+    args: (port) => [...NATS.args(port), '-js', '-sd', temporaryFolder('folkmoot-nats-')],
+  },
   Redis: REDIS,
   'Redis+TLS': { ...REDIS, args: (port) => [...REDIS.args('0'), '--tls-port', port, ...certificateArgs()] },
 }
 
 /** Makes a self-signed certificate for Redis. */
 function certificateArgs(): string[] {
-  const directory = mkdtempSync(join(tmpdir(), 'folkmoot-redis-'))
-  process.once('exit', () => rmSync(directory, { recursive: true, force: true }))
+  const directory = temporaryFolder('folkmoot-redis-')
   const [key, certificate] = [join(directory, 'key.pem'), join(directory, 'certificate.pem')]
   const request = [
     'req',
