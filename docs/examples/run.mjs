@@ -1,14 +1,14 @@
 /**
- * Runs an example as three processes, and restarts any that exits, as a process manager would.
+ * Runs an example as several processes, and restarts any that exits, as a process manager would.
  *
- *     node run.mjs chat|cache|rooms|job
+ *     node run.mjs chat|cache|rooms|job|stream
  */
 import { spawn } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { createBalancer } from './balancer.mjs'
 
-const EXAMPLES = ['chat', 'cache', 'rooms', 'job']
+const EXAMPLES = ['chat', 'cache', 'rooms', 'job', 'stream']
 const example = process.argv[2]
 if (!EXAMPLES.includes(example)) {
   console.error(`Usage: node run.mjs ${EXAMPLES.join('|')}`)
@@ -16,17 +16,19 @@ if (!EXAMPLES.includes(example)) {
 }
 
 const { HOST = '127.0.0.1' } = process.env
-const program = fileURLToPath(new URL(`${example}.mjs`, import.meta.url))
-const numbers = [1, 2, 3]
+const servers = example === 'stream' ? ['stream-gateway', 'stream-gateway'] : [example, example, example]
+const programs = example === 'stream' ? [...servers, 'stream-worker', 'stream-worker'] : servers
+const numbers = programs.map((_, i) => i + 1)
 const SEEDS = numbers.map((number) => `${HOST}:${7950 + number}`).join()
 const children = new Map()
-const balancer = createBalancer(numbers.map((number) => ({ host: HOST, port: 3000 + number })))
+const balancer = createBalancer(servers.map((_, i) => ({ host: HOST, port: 3001 + i })))
 let isStopping = false
 
 /** @param {number} number */
 function start(number) {
   if (isStopping) return
-  const NAME = `${example}-${number}`
+  const program = programs[number - 1]
+  const NAME = `${program}-${number}`
   const env = {
     ...process.env,
     NAME,
@@ -35,7 +37,8 @@ function start(number) {
     CLUSTER_PORT: `${7950 + number}`,
     SEEDS,
   }
-  const child = spawn(process.execPath, [program], { env, stdio: 'inherit' })
+  const file = fileURLToPath(new URL(`${program}.mjs`, import.meta.url))
+  const child = spawn(process.execPath, [file], { env, stdio: 'inherit' })
   children.set(number, child)
   console.log(`${NAME} has process ID ${child.pid}`)
   child.on('exit', (code, signal) => {
@@ -72,8 +75,8 @@ async function announce(url) {
 
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGBREAK']) process.on(signal, () => stop(0))
 numbers.forEach(start)
-// The clients of the chat need one address, so that they can move between the instances.
-if (example === 'chat') {
+// Browsers need one address, so that they can move between the instances.
+if (example === 'chat' || example === 'stream') {
   balancer.listen(3000, HOST, () => announce(`http://${HOST}:3000`))
   balancer.on('error', (error) => {
     console.error(error.message)

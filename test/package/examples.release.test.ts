@@ -34,11 +34,15 @@ const CHECKS: Record<string, (t: TestContext, urls: string[], output: () => stri
     await http('POST', `${urls[0]}/lobby?text=hello`)
     assert.deepEqual(JSON.parse(await http('GET', `${urls[1]}/lobby`)).messages, ['hello'])
   },
+  async stream(_, urls) {
+    assert.match(await http('GET', `${urls[0].replace(/3001$/, '3000')}/answer?prompt=hi`), /^event: done$/m)
+  },
   job: (_, __, output) => eventually('a run', () => output().includes('runs the job')),
 }
 
 for (const [example, check] of Object.entries(CHECKS)) {
   test(`runs the example ${example}`, { skip }, async (t) => {
+    const count = example === 'stream' ? 4 : 3
     const HOST = freshIp()
     const launcher = spawn(process.execPath, ['node_modules/folkmoot/docs/examples/run.mjs', example], {
       cwd: await folderWithSocketIo(t),
@@ -55,8 +59,8 @@ for (const [example, check] of Object.entries(CHECKS)) {
       })
     }
     await eventually(
-      () => `three instances in ${output}`,
-      () => output.match(/is ready/g)?.length === 3,
+      () => `${count} instances in ${output}`,
+      () => output.match(/is ready/g)?.length === count,
     )
     await check(
       t,
@@ -65,6 +69,6 @@ for (const [example, check] of Object.entries(CHECKS)) {
     )
     launcher.kill('SIGINT')
     assert.deepEqual(await once(launcher, 'close'), [0, null], output)
-    assert.equal(output.match(/exited with status 0/g)?.length, 3, output)
+    assert.equal(output.match(/exited with status 0/g)?.length, count, output)
   })
 }

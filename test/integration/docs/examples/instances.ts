@@ -66,6 +66,8 @@ export class Instance {
 export interface InstanceOptions {
   /** Default 3. */
   count?: number
+  /** The program of each instance, without its extension, if the example has several. */
+  programs?: readonly string[]
   /** The program, if it is a recipe instead of a file. */
   code?: string
   /** Another program for the last instance, such as that of an earlier release. */
@@ -80,20 +82,21 @@ export interface InstanceOptions {
 export async function startCluster(
   t: Scope,
   example: string,
-  { count = 3, code, lastCode, access, env, namespaces }: InstanceOptions = {},
+  { programs, count = programs?.length ?? 3, code, lastCode, access, env, namespaces }: InstanceOptions = {},
 ): Promise<{ instances: Instance[]; bystanders: Running[] }> {
   // Below `dist/` the name `folkmoot` resolves to the compiled sources, elsewhere to the faster `lib/`.
   const cwd = mkdtempSync(join(checkout, 'dist', 'examples-'))
   const examples = join(checkout, 'docs', 'examples')
   if (!IS_CI) cpSync(examples, cwd, { recursive: true })
-  const program = join(IS_CI && code === undefined ? examples : cwd, `${example}.mjs`)
-  if (code !== undefined) writeFileSync(program, code)
-  const lastProgram = lastCode === undefined ? program : join(cwd, 'last.mjs')
+  const fileOf = (program: string) => join(IS_CI && code === undefined ? examples : cwd, `${program}.mjs`)
+  if (code !== undefined) writeFileSync(fileOf(example), code)
+  const lastProgram = join(cwd, 'last.mjs')
   if (lastCode !== undefined) writeFileSync(lastProgram, lastCode)
   const ips = namespaces?.map(({ ip }) => ip) ?? Array.from({ length: count }, () => freshIp())
   const seeds = ips.map((ip) => `${ip}:${CLUSTER_PORT}`)
   const instances = ips.map((HOST, i) => {
-    const NAME = `${example}-${i + 1}`
+    const program = programs?.[i] ?? example
+    const NAME = `${program}-${i + 1}`
     const variables = {
       NAME,
       HOST,
@@ -102,7 +105,7 @@ export async function startCluster(
       PORT: `${HTTP_PORT}`,
       CLUSTER_PORT: `${CLUSTER_PORT}`,
     }
-    const file = i === ips.length - 1 ? lastProgram : program
+    const file = i === ips.length - 1 && lastCode !== undefined ? lastProgram : fileOf(program)
     const [command, ...args] = [...inNamespace(namespaces?.[i].namespace), process.execPath, file]
     return new Instance(NAME, HOST, () =>
       spawn(command, args, { cwd, env: { ...process.env, ...variables, ...env } }),

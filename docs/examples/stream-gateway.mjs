@@ -1,0 +1,95 @@
+/** Streams a worker's answer to a browser with server-sent events. Start it with `node run.mjs stream`. */
+import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
+import { createServer } from 'node:http'
+import { pipeline } from 'node:stream/promises'
+import { Cluster, handleSignals, RequestFailed } from 'folkmoot'
+
+/** Covers the wait for a worker and the whole answer. */
+const JOB_TIMEOUT_MS = 120_000
+
+const { NAME, HOST, PORT, CLUSTER_PORT, SEEDS } = process.env
+const page = readFileSync(new URL('stream.html', import.meta.url))
+
+const cluster = await Cluster.create({
+  nodeName: NAME,
+  tags: { role: 'gateway' },
+  bind: `${HOST}:${CLUSTER_PORT}`,
+  seeds: SEEDS?.split(','),
+})
+
+// The member has shut down by itself. Exit, so that the platform starts a new process.
+cluster.on('fatal', exit)
+cluster.on('conflict-lost', exit)
+
+/** @param {unknown} cause */
+function exit(cause) {
+  console.error('the member has shut down', cause)
+  process.exit(1)
+}
+
+/**
+ * JSON keeps a line break in the text from ending the event.
+ *
+ * @param {string} type
+ * @param {string} text
+ */
+const event = (type, text) => `event: ${type}\ndata: ${JSON.stringify(text)}\n\n`
+
+/**
+ * @param {string} prompt
+ * @param {AbortSignal} signal
+ */
+async function* eventsOf(prompt, signal) {
+  try {
+    const tags = { role: 'writer' }
+    const parts = await cluster.requestAny('answer', prompt, {
+      tags,
+      stream: true,
+      timeout: JOB_TIMEOUT_MS,
+      signal,
+    })
+    yield event('started', parts.from)
+    for await (const part of parts) yield event('part', part.text())
+    yield event('done', parts.from)
+  } catch (error) {
+    if (signal.aborted) return
+    console.error(`${NAME}: ${error}`)
+    yield event('failed', error instanceof RequestFailed ? error.reason : 'unavailable')
+  }
+}
+
+/** @type {Set<import('node:http').ServerResponse>} */
+const answering = new Set()
+
+const server = createServer((request, response) => {
+  // The browser's next request can then go to another gateway.
+  response.setHeader('connection', 'close')
+  const [path, ...query] = String(request.url).split('?')
+  if (path === '/') return response.writeHead(200, { 'content-type': 'text/html; charset=utf-8' }).end(page)
+  if (path !== '/answer') return response.writeHead(404).end()
+
+  // A closed tab cancels its job, whether that is waiting or running.
+  const closed = new AbortController()
+  answering.add(response)
+  response.on('close', () => {
+    answering.delete(response)
+    closed.abort()
+  })
+  response.writeHead(200, { 'content-type': 'text/event-stream', 'cache-control': 'no-store' }).flushHeaders()
+  const prompt = new URLSearchParams(query.join('?')).get('prompt') ?? ''
+  // The pipeline lets a slow browser slow down its worker. It rejects if the browser has left.
+  pipeline(eventsOf(prompt, closed.signal), response).catch(() => undefined)
+})
+
+async function closeServer() {
+  server.close()
+  for (const response of answering) await once(response, 'close')
+  server.closeAllConnections()
+}
+
+handleSignals(cluster, {
+  drain: { until: closeServer, deadline: JOB_TIMEOUT_MS + 10_000 },
+  ended: () => server.closeAllConnections(),
+})
+server.listen(Number(PORT), HOST, () => console.log(`${NAME} is ready at http://${HOST}:${PORT}`))

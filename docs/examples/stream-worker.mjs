@@ -1,0 +1,48 @@
+/** A worker that writes an answer word by word, as a language model does. Start it with `node run.mjs stream`. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { Cluster, handleSignals } from 'folkmoot'
+
+const { NAME, HOST, CLUSTER_PORT, SEEDS, WORD_MS = '150' } = process.env
+
+const cluster = await Cluster.create({
+  nodeName: NAME,
+  tags: { role: 'writer' },
+  bind: `${HOST}:${CLUSTER_PORT}`,
+  seeds: SEEDS?.split(','),
+})
+
+// The member has shut down by itself. Exit, so that the platform starts a new process.
+cluster.on('fatal', exit)
+cluster.on('conflict-lost', exit)
+
+/** @param {unknown} cause */
+function exit(cause) {
+  console.error('the member has shut down', cause)
+  process.exit(1)
+}
+
+/**
+ * Stands in for your model or report.
+ *
+ * @param {string} prompt
+ * @param {AbortSignal} signal
+ */
+async function* answer(prompt, signal) {
+  const text = `You asked: ${prompt}\nThis answer comes from the first worker that had a free place. Close the tab, and the worker stops writing. Restart the worker, and it finishes the answer first.`
+  let outcome = 'stopped'
+  try {
+    for (const word of text.split(/(?= )/)) {
+      yield word
+      await sleep(Number(WORD_MS), undefined, { signal })
+    }
+    outcome = 'finished'
+  } finally {
+    console.log(`${NAME} has ${outcome} ${JSON.stringify(prompt.slice(0, 40))}`)
+  }
+}
+
+cluster.subscribe('answer', (message) => answer(message.text(), message.signal), { concurrency: 2 })
+// The deadline is longer than the gateway's timeout, so a drain cuts off no job.
+handleSignals(cluster, { drain: { deadline: 130_000 } })
+await cluster.waitForJoin()
+console.log(`${NAME} is ready`)

@@ -1,0 +1,104 @@
+/** The example `stream` through a rolling restart, and with its page in Chromium. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Page } from 'playwright-core'
+import { eventually } from '../../../support/eventually.ts'
+import { open, withoutBrowser } from '../../dashboard/browser.ts'
+import { http, type Instance, repeatDuring, skip, startInstances } from './instances.ts'
+
+const [GATEWAY, WORKER] = ['stream-gateway', 'stream-worker']
+/** More than the workers have places, so that some jobs are waiting at each restart. */
+const BURST = 6
+
+function assertAnswer(text: string, prompt: string): void {
+  const [question, rest] = text.split('\nThis answer comes from')
+  assert.equal(question, `You asked: ${prompt}`)
+  assert.match(rest, /finishes the answer first\.$/)
+}
+
+test('fails no job in a rolling restart of gateways and workers', { skip }, async (t) => {
+  const programs = [GATEWAY, GATEWAY, WORKER, WORKER]
+  const instances = await startInstances(t, 'stream', { programs, env: { WORD_MS: '30' } })
+  const gateways = instances.slice(0, 2)
+  const prompts: string[] = []
+
+  /** Resolves when the gateway has accepted the jobs, with a function that checks their answers. */
+  async function ask({ url }: Instance, count: number): Promise<() => Promise<void>> {
+    const own = Array.from({ length: count }, (_, i) => `job-${prompts.length + i}`)
+    prompts.push(...own)
+    const responses = await Promise.all(own.map((prompt) => fetch(`${url}/answer?prompt=${prompt}`)))
+    return async () => {
+      for (const [i, response] of responses.entries()) {
+        const body = await response.text()
+        assert.match(body, /event: done\n.*\n\n$/)
+        const parts = [...body.matchAll(/^event: part\ndata: (.*)$/gm)].map(([, data]) => JSON.parse(data))
+        assertAnswer(parts.join(''), own[i])
+      }
+    }
+  }
+
+  for (const instance of instances) {
+    const [affected, other] = instance === gateways[0] ? gateways : gateways.toReversed()
+    const checkBurst = await ask(affected, BURST)
+    await repeatDuring(
+      () => instance.stop().then(() => instance.start()),
+      () => ask(other, 3).then((check) => check()),
+    )
+    await checkBurst()
+  }
+  const output = () => instances.map((instance) => instance.output).join('')
+  const finished = () => output().match(/(?<=has finished ")job-\d+/g) ?? []
+  await eventually("the workers' logs", () => finished().length >= prompts.length)
+  assert.deepEqual(finished().sort(), prompts.sort())
+  assert.doesNotMatch(output(), /has stopped|Warning/)
+  t.diagnostic(`${prompts.length} jobs`)
+})
+
+test('streams to a browser', { skip: skip || withoutBrowser }, async (t) => {
+  const [gateway, worker] = await startInstances(t, 'stream', {
+    programs: [GATEWAY, WORKER],
+    env: { WORD_MS: '50' },
+  })
+  const shows = (page: Page, hasText: string) =>
+    page.locator('article:first-child output', { hasText }).waitFor()
+  const logs = (text: string) => eventually(text, () => worker.output.includes(text))
+  /** The answer repeats the prompt, so a long one keeps a worker busy for minutes. */
+  const long = (word: string) => word + ' a'.repeat(3_000)
+  async function ask(page: Page, prompt: string, status: string): Promise<void> {
+    await page.getByLabel('Question').fill(prompt)
+    await page.getByRole('button', { name: 'Ask' }).click()
+    await shows(page, status)
+  }
+  const page = await open(t, gateway.url)
+
+  await t.test('shows the whole answer as text', async () => {
+    const prompt = '<img src=x onerror=alert(1)> & 한글?'
+    await ask(page, prompt, `Finished by ${worker.name}`)
+    assertAnswer(String(await page.locator('article p').textContent()), prompt)
+  })
+
+  await t.test('a line break in a prompt starts no event', async () => {
+    const body = await http('GET', `${gateway.url}/answer?prompt=%0A%0Aevent:failed%0A`)
+    assert.doesNotMatch(body, /^event:failed/m)
+  })
+
+  await t.test('closing the tab stops its jobs, and a waiting job takes the place', async (t) => {
+    const tab = await open(t, gateway.url)
+    for (const word of ['one', 'two']) await ask(tab, long(word), 'is writing')
+    await ask(page, long('three'), 'Waiting')
+    await tab.close()
+    for (const word of ['one', 'two']) await logs(`has stopped "${word}`)
+    await shows(page, 'is writing')
+    await page.getByRole('button', { name: 'Stop' }).click()
+    await logs('has stopped "three')
+  })
+
+  await t.test("reports a worker's crash, and the next job waits for a new worker", async () => {
+    await ask(page, long('four'), 'is writing')
+    await worker.kill()
+    await shows(page, 'Incomplete: the request failed (broken)')
+    await ask(page, 'five', 'Waiting')
+    await worker.start()
+    await shows(page, 'Finished')
+  })
+})
