@@ -54,7 +54,7 @@ async function inTurns<One extends object, Sample>(
 ): Promise<(One & { samples: Sample[] })[]> {
   const schedule = new Schedule(entrants)
   await schedule.run(size === 'quick' ? 1 : 2, turn)
-  return schedule.run(tries ?? (size === 'quick' ? 1 : 6), turn)
+  return schedule.run(tries ?? (size === 'quick' ? 1 : 4), turn)
 }
 
 function waitCells(waits: readonly number[]): Record<string, number> {
@@ -179,7 +179,7 @@ async function hold(
 async function many(context: Context): Promise<Table> {
   const rows: Table['rows'] = []
   const counts = [1_000, 10_000].map((count) => ({ count: lengthOf(count, context) }))
-  const rounds = { ...context, tries: context.tries ?? lengthOf(3, context) }
+  const rounds = { ...context, tries: context.tries ?? lengthOf(2, context) }
   await withFleets(entrantsOf(['Folkmoot'], false), { callers: 1, workers: 4 }, async ([fleet]) => {
     for (const worker of fleet.workers) await worker.call('serveHeld', GATEWAYS.places)
     for (const [kind, start] of Object.entries(HELD))

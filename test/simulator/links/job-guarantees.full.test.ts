@@ -292,6 +292,21 @@ for (const [flooder, method] of [
       }
     }))
 
+test('callers that all have waiting jobs get similar shares of the places', async (t) => {
+  const run = await Run.start(t, SEED, (application, random) =>
+    application.startTraffic(
+      application.process.startsWith('n4') ? 100 : 10,
+      () => ({ writeMs: 500 + random.below(1_000) }),
+      () => 1,
+    ),
+  )
+  const from = run.entries.length
+  await run.sim.advance('30s')
+  const started = run.entries.slice(from).filter(({ type }) => type === 'opened')
+  const counts = CALLERS.map((name) => started.filter(({ id }) => id?.startsWith(name)).length)
+  assert.ok(Math.min(...counts) > 0.7 * Math.max(...counts), `the callers started ${counts} jobs`)
+})
+
 for (const how of ['block', 'pause'] as const)
   test(`a caller that stands still (${how}) keeps no place from the others`, async (t) => {
     const run = await Run.start(t, SEED, (application, random) =>
