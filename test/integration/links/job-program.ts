@@ -5,7 +5,7 @@ import { SeededRandom } from '../../../src/util/random.ts'
 import { drawJob, type Job, JobApplication, WORKER_TAGS } from '../../support/jobs/application.ts'
 import { serveCalls } from '../../support/processes/child-process.ts'
 
-const LONGEST_JOB_MS = 1_000
+const MAX_JOB_MS = 1_000
 const JOBS_IN_FLIGHT = 8
 
 const [specifier, name, journal] = process.argv.slice(2)
@@ -32,8 +32,8 @@ const functions = {
     const random = new SeededRandom(seed)
     application.startTraffic(
       JOBS_IN_FLIGHT,
-      () => ({ ...drawJob(random, LONGEST_JOB_MS), ...fields }),
-      () => 1 + random.below(LONGEST_JOB_MS / 2),
+      () => ({ ...drawJob(random, MAX_JOB_MS), ...fields }),
+      () => 1 + random.below(MAX_JOB_MS / 2),
     )
   },
 
