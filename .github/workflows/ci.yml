@@ -22,6 +22,8 @@ jobs:
   quick:
     name: ${{ matrix.os }}, Node.js ${{ matrix.node }}
     runs-on: ${{ matrix.os }}
+    # The tests have never run on Windows and macOS, so a failure there does not block a release.
+    continue-on-error: ${{ matrix.os != 'ubuntu-latest' }}
     timeout-minutes: 30
     strategy:
       fail-fast: false
@@ -35,8 +37,11 @@ jobs:
           node-version: ${{ matrix.node }}
           cache: npm
       - run: npm ci
+      # A hanging step must fail by itself, since the job's timeout would cancel the job.
       - run: npm start -- --for 10
+        timeout-minutes: 2
       - run: npm test && npm test -- --stage slow
+        timeout-minutes: 20
         env:
           # With CI=true, a test fails instead of being skipped if its program is missing.
           CI: 'false'
@@ -54,6 +59,7 @@ jobs:
     env:
       SHARD: ${{ matrix.shard }}
       XDG_CACHE_HOME: /var/cache
+      DEBIAN_ARCHIVE: ${{ vars.DEBIAN_ARCHIVE }}
     container:
       image: node:20-bookworm
       options: --privileged --init
