@@ -3,8 +3,10 @@ import type { Refusal, SeedOutcome } from '../../errors/joins.ts'
 import type { Gauges } from '../../util/metric-names.ts'
 import type { JoinProgress } from './seed-dialer.ts'
 
-/** `own`: the seed includes the address of this member. */
-type SeedFailure = Refusal | 'own' | 'unresolved' | 'silent'
+/** `own`: the seed includes the address of this member. `empty`: DNS has responded without an address. */
+type SeedFailure = Refusal | 'own' | 'empty' | 'unresolved' | 'silent'
+
+const EMPTY_NAME_CODES = ['ENOTFOUND', 'ENODATA']
 
 export class SeedStatus {
   /** The outcomes of the last join that has ended, or else of the first one so far. */
@@ -31,8 +33,9 @@ export class SeedStatus {
   }
 }
 
-function failureOf({ refusal, own, addresses }: SeedOutcome): SeedFailure {
+function failureOf({ refusal, own, addresses, error }: SeedOutcome): SeedFailure {
   if (refusal !== undefined) return refusal
   if (own) return 'own'
-  return addresses.length === 0 ? 'unresolved' : 'silent'
+  if (addresses.length > 0) return 'silent'
+  return EMPTY_NAME_CODES.some((code) => error.includes(code)) ? 'empty' : 'unresolved'
 }

@@ -5,6 +5,7 @@ import type { Cluster } from 'folkmoot'
 import { diagnose } from '../../../src/agent/commands/doctor.ts'
 import { WITHOUT_LINKS } from '../../../src/options/options.ts'
 import { eventually } from '../../support/eventually.ts'
+import { FakeDns } from '../../support/fake-dns.ts'
 import { addressOf } from '../../support/local.ts'
 import { startMember, tolerantMember } from '../../support/members.ts'
 import { PREVIOUS_RELEASE, releasedLibrary, withoutReleased } from '../../support/released.ts'
@@ -21,6 +22,19 @@ test('names a ready agent, but only after a request has failed with no-links', a
   assert.doesNotMatch(await doctor(web), /no-links/)
   await assert.rejects(web.request('ops', 'user'), { reason: 'no-links' })
   assert.match(await doctor(web), /^warning links: 1 request.*no-links.* ops/m)
+})
+
+test('accepts a first member whose DNS name is still empty, and reports an outage of DNS', async (t) => {
+  const dns = await FakeDns.start(t, { ips: { 'empty.test': [] } })
+  const first = await tolerantMember(t, { dnsServers: [dns.address] })
+  const afterJoin = async (seed: string) => {
+    await assert.rejects(first.join([seed]), { code: 'ERR_JOIN_FAILED' })
+    return doctor(first)
+  }
+  for (const seed of ['empty.test', 'absent.test'])
+    assert.match(await afterJoin(seed), /^ok seeds: .*has no address/m)
+  dns.behavior = 'silent'
+  assert.match(await afterJoin('empty.test'), /^problem seeds: .*Check DNS/m)
 })
 
 test('reports that two members claim one name', async (t) => {
