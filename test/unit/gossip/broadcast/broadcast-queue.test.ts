@@ -136,3 +136,10 @@ test('drops an urgent message when it is full and has no other ones', () => {
   assert.deepEqual(dropped, ['a'])
   assert.equal(queue.size, 2)
 })
+
+test('drops only the matching messages', () => {
+  const queue = new BroadcastQueue()
+  for (const message of ['key', 'other']) queue.add(utf8(message), -1, MANY)
+  queue.dropMatching((message) => textOf(message) === 'key')
+  assert.equal(round(queue, 100, 9), 'other')
+})

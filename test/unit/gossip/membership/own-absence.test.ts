@@ -1,6 +1,8 @@
 /** Each sign of an absence by itself, since Serf agents and older releases give only some of them. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { STATE } from '../../../../src/wire/message-types.ts'
+import { encodeTree } from '../../../../src/wire/objects/encode.ts'
 import {
   alive,
   dead,
@@ -9,6 +11,7 @@ import {
   leaveIntent,
   OLD_VERSIONS,
   suspect,
+  VERSIONS,
 } from '../../../support/actors/gossip-alone.ts'
 
 const reportsOf = ({ toDispatch }: LoneGossip) =>
@@ -46,6 +49,42 @@ for (const [sign, give] of Object.entries<(lone: LoneGossip) => void>({
     }
   })
 }
+
+test('reports a push/pull that lists it as dead, but none that lists it as suspect', () => {
+  const lone = joined()
+  const own = { Addr: Uint8Array.of(127, 0, 0, 1), Incarnation: 1, Meta: null, Name: 'self', Port: 7946 }
+  const reports = [STATE.suspect, STATE.dead].map((state) => {
+    const stream = 1_000 + state
+    const bytes = encodeTree({
+      type: 'pushPull',
+      header: { Join: false, Nodes: 1, UserStateLen: 0 },
+      nodes: [{ ...own, State: state, Vsn: VERSIONS }],
+      userState: new Uint8Array(0),
+    })
+    lone.gossip.receive({ type: 'stream-accepted', stream, ip: '127.0.0.2', port: 4_000 }, lone.now)
+    lone.gossip.receive({ type: 'stream-data', stream, bytes }, lone.now)
+    lone.advance(50)
+    return reportsOf(lone)
+  })
+  assert.deepEqual(reports, [0, 1])
+})
+
+test('reports a return that comes with a new peer, unless that is its first', () => {
+  const reports = [new LoneGossip(), joined()].map((lone) => {
+    lone.receive(alive({ incarnation: 1, name: 'new', port: 8_000 }), dead('self', 0, 'new'))
+    return reportsOf(lone)
+  })
+  assert.deepEqual(reports, [0, 1])
+})
+
+test('treats neither the refutation nor the death of another member as an absence', () => {
+  const lone = joined()
+  const other = (incarnation: number) => alive({ incarnation, name: 'other', port: 8_000 })
+  lone.receive(other(1), suspect('other', 1, 'peer'), other(2))
+  assert.equal(lone.sentTo(8_000).includes(hex(dead('other', 0, 'self'))), false)
+  lone.receive(dead('other', 2, 'peer'))
+  assert.equal(reportsOf(lone), 0)
+})
 
 test('reports a second verdict, but no late copy of the first', () => {
   const lone = joined()
