@@ -124,12 +124,12 @@ export interface Reply extends Payload {
 }
 
 /** The option of `request()`, `requestOwner()` and `requestAny()` for a response in parts. */
-export interface StreamOption {
+export interface StreamOption<Stream = true> {
   /**
    * The call resolves with a `ReplyStream` at the first part. An explicit `timeout` covers the whole
    * stream. Without one, the first part must arrive within 5 s, and the stream may then last any time.
    */
-  stream: true
+  stream: Stream
 }
 
 /**

@@ -14,7 +14,7 @@ export function isAsyncIterable(value: unknown): value is AsyncIterable<unknown>
 export function isOnlyIterable(value: unknown): value is AsyncIterable<unknown> {
   if (!isAsyncIterable(value) || 'toJSON' in value || Array.isArray(value)) return false
   const isInstance = Object.getPrototypeOf(Object.getPrototypeOf(value) ?? value) !== null
-  return isInstance || 'next' in value || Object.keys(value).length === 0
+  return isInstance || typeof Reflect.get(value, 'next') === 'function' || Object.keys(value).length === 0
 }
 
 /**

@@ -58,8 +58,12 @@ export class StuckTopics {
   #isWithinTimeout(topic: string): boolean {
     const now = this.#context.environment.now()
     const { load, hasOwnQueue } = this.#responderOf(topic) ?? {}
-    const isLongRequest = ({ isRequest, isAborted, arrivedAt, deadline }: Call): boolean =>
-      isRequest && !isAborted && now < deadline && now - arrivedAt >= STUCK_TICKS * TICK_INTERVAL_MS
+    // Nothing else would report a request that hangs without a deadline.
+    const isLongRequest = ({ isStream, isAborted, arrivedAt, deadline }: Call): boolean =>
+      (isStream || Number.isFinite(deadline)) &&
+      !isAborted &&
+      now < deadline &&
+      now - arrivedAt >= STUCK_TICKS * TICK_INTERVAL_MS
     return load?.calls.values().some((call) => hasOwnQueue || isLongRequest(call)) ?? false
   }
 

@@ -86,12 +86,25 @@ test('jobs stay at a draining owner until the next one subscribes', async (t) =>
 })
 
 test('requests that a drain cuts off unstarted have not run', async (t) => {
-  const { sim, owner, serve, send, settled, end } = await scene(t)
+  const { sim, caller, owner, serve, settled, end } = await scene(t)
   serve(owner, 60_000)
-  const outcomes = send(12, 1_000_000)
+  const outcomes = Promise.all(
+    range(12).map(() => outcomeOf(caller.request('n2', 'job', new Uint8Array(1_000_000), LONG))),
+  )
   await sim.advance('1s')
   assert.equal(await end(owner, 5_000), 'deadline')
   assert.deepEqual(await settled(outcomes), ['broken true', 'broken true', ...Array(10).fill('full false')])
+})
+
+test('calls that an owner refuses after its leave go to the next owner', async (t) => {
+  const { sim, owner, next, started, serve, send, settled } = await scene(t)
+  for (const worker of [owner, next]) serve(worker)
+  const outcomes = send(12, 1_000_000)
+  await sim.advance('1s')
+  await settled(owner.leave())
+  await settled(owner.shutdown())
+  assert.deepEqual(await settled(outcomes), ['broken true', 'broken true', ...Array(10).fill('n3')])
+  assert.equal(started.length, 12)
 })
 
 for (const fault of ['kill', 'partition'])
@@ -148,6 +161,29 @@ test('a topic is stuck only after the timeout of its running request', async (t)
   assert.equal(warnings.join(), '')
   await sim.advance('3s')
   assert.match(warnings.join(), /"job" is stuck/)
+})
+
+for (const stream of [false, true])
+  test(`without a time limit, ${stream ? 'an open stream is not' : 'a request that hangs is'} stuck`, async (t) => {
+    const { sim, caller, owner, warnings } = await scene(t)
+    const hang = () => new Promise(() => undefined)
+    owner.subscribe('job', hang, SERIAL)
+    for (const _ of range(2))
+      caller.request('n2', 'job', '', { timeout: Number.POSITIVE_INFINITY, stream }).catch(() => undefined)
+    await sim.advance('35s')
+    assert.match(warnings.join(), stream ? /^$/ : /"job" is stuck/)
+  })
+
+test('an iterable page with a cursor named next is an ordinary response', async (t) => {
+  const { caller, owner, settled } = await scene(t)
+  const page = { items: [1], next: 'cursor' }
+  owner.subscribe('page', () => ({
+    ...page,
+    async *[Symbol.asyncIterator]() {
+      yield* page.items
+    },
+  }))
+  assert.deepEqual((await settled(caller.request('n2', 'page'))).json(), page)
 })
 
 test('allowDraining selects a draining owner only for a draining caller without a ready one', async (t) => {
