@@ -280,3 +280,15 @@ test('typed() validates each part at both ends', async (t) => {
   await sim.until(() => unchecked.aborted === 1, '1s')
   assert.match((await failure(typed(a, schemas).request('n2', 'count', 1))).message, /stream: true/)
 })
+
+test('typed() streams an iterable with a JSON form if the caller asks for a stream', async (t) => {
+  const { sim, a, b } = await scene(t)
+  typed(b, { topics: { page: { request: z.number(), response: z.unknown() } } }).subscribe('page', () => ({
+    total: 2,
+    async *[Symbol.asyncIterator]() {
+      yield* [1, 2]
+    },
+  }))
+  assert.equal((await sim.settled(a.request('n2', 'page', 0))).text(), '{"total":2}')
+  assert.deepEqual(await sim.settled(readAll(a.request('n2', 'page', 0, STREAM))), ['1', '2'])
+})
