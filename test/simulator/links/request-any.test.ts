@@ -201,3 +201,17 @@ test('a job can wait for longer than an idle link lasts', async (t) => {
   work(b, 0)
   await sim.settled(job, 100)
 })
+
+test('allowDraining has no effect unless the caller drains and no worker is ready', async (t) => {
+  const { sim, a, b, c, failure } = await scene(t)
+  const options = { allowDraining: true, timeout: 500 }
+  const started = work(b, 0)
+  b.drain({ until: never }).catch(() => undefined)
+  await sim.advance(500)
+  assert.match((await failure(a.requestAny('job', '', options))).message, /no worker subscribes/)
+  assert.match((await failure(b.requestAny('other', '', options))).message, /no worker subscribes/)
+  work(c, 10, 1)
+  await sim.advance(100)
+  await sim.settled(Promise.all(times(3, () => b.requestAny('job', '', options))))
+  assert.deepEqual(started, [])
+})

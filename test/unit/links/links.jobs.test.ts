@@ -4,46 +4,11 @@ import { test } from 'node:test'
 import { signalDeadlines } from '../../../src/links/frames/deadline.ts'
 import { FEATURE, OWN_FEATURES } from '../../../src/links/frames/hello.ts'
 import { encodeFrame, FRAME, MODE, STREAM_WINDOW_BYTES } from '../../../src/links/frames/protocol.ts'
-import type { SendOptions } from '../../../src/links/sending/sender.ts'
 import { SeededRandom } from '../../../src/util/random.ts'
 import { SEED, scaled } from '../../support/scale.ts'
+import { endless, JOBS, SMALL_BUDGET, STREAMS, submit } from './jobs.ts'
 import { MiB, numbers } from './scene.ts'
 import { accepted, inParts, linked, Script } from './scripted.ts'
-
-const [JOBS, STREAMS] = [`mode #${MODE.job}`, `mode #${MODE.stream}`]
-const SMALL_BUDGET = { memoryLimitBytes: 32 * MiB }
-
-/** Calls `requestAny()` with `b` as the only worker. The state is `pending`, `resolved` or an error's message. */
-function submit({ a, world }: Pick<Script, 'a' | 'world'>, options?: SendOptions) {
-  const { sender } = a.links
-  const query = {
-    isDraining: () => false,
-    members: () => world.members,
-    drainingMembers: () => undefined,
-    explainNoWorker: () => 'none',
-  }
-  const job = { state: 'pending' }
-  const ended = sender
-    .requestAny(sender.jobs.find('t', '') ?? sender.jobs.create('t', '', query), '', options)
-    .then(
-      () => Object.assign(job, { state: 'resolved' }),
-      ({ message }) => Object.assign(job, { state: message }),
-    )
-  return Object.assign(job, { ended })
-}
-
-function endless(bytes: number) {
-  const seen = { open: 0 }
-  async function* handler() {
-    seen.open++
-    try {
-      for (;;) yield new Uint8Array(bytes)
-    } finally {
-      seen.open--
-    }
-  }
-  return { seen, handler }
-}
 
 test('a worker holds a free place for each waiting caller in turn', async () => {
   const { link, dial, hold } = await accepted()

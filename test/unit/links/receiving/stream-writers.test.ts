@@ -1,0 +1,101 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { signalDeadlines } from '../../../../src/links/frames/deadline.ts'
+import {
+  CHUNK_COST_BYTES,
+  encodeFrame,
+  FRAME,
+  MODE,
+  STREAM_WINDOW_BYTES,
+} from '../../../../src/links/frames/protocol.ts'
+import { deferred } from '../../../../src/util/deferred.ts'
+import { endless, STREAMS } from '../jobs.ts'
+import { numbers } from '../scene.ts'
+import { accepted } from '../scripted.ts'
+
+/** The cost of a part. */
+const EIGHTH = STREAM_WINDOW_BYTES / 8
+
+function read(id: number, parts: number): Buffer {
+  const payload = Buffer.alloc(4)
+  payload.writeUInt32BE(parts * EIGHTH)
+  return encodeFrame(FRAME.read, id, '', payload)
+}
+
+async function scene(streams: number) {
+  const script = await accepted()
+  const { link, a, world } = script
+  const { seen, handler } = endless(EIGHTH - CHUNK_COST_BYTES)
+  world.microtasks = 100
+  a.subscribe('t', handler)
+  link.isPaused = streams > 1
+  await link.send(STREAMS, ...numbers(streams).map((id) => `request t #${id}`))
+  const sentOf = (id: number) => link.numbersOf('chunk').filter((one) => one === id).length
+  return { ...script, seen, sentOf }
+}
+
+test('a stream advances by what its caller has read, and ignores reads after its end', async () => {
+  const { link, sentOf, seen } = await scene(1)
+  assert.equal(sentOf(0), 8)
+  await link.send(read(0, 8))
+  assert.equal(sentOf(0), 16)
+  await link.send(read(0, 1))
+  assert.equal(sentOf(0), 17)
+  await link.send('cancel #0')
+  assert.equal(seen.open, 0)
+  await link.send(read(0, 100))
+  assert.equal(link.isClosed, false)
+})
+
+test('streams that wait for a slow link hold one part each, and lose none', async () => {
+  const { link, a, sentOf } = await scene(6)
+  await link.send(read(0, 1))
+  assert.ok(a.links.memory.responses.bytes < (10 + 6) * EIGHTH)
+  await link.resume()
+  assert.deepEqual([0, 1, 2, 3, 4, 5].map(sentOf), [9, 8, 8, 8, 8, 8])
+  assert.equal(a.links.memory.responses.bytes, 0)
+})
+
+test('a stream whose part is dropped for lack of memory fails, and its iterable is closed', async () => {
+  const { link, a, run } = await accepted()
+  const { seen, handler } = endless(60_000)
+  const { memory } = a.links
+  Object.assign(memory.responses, { maxBytes: 2 * STREAM_WINDOW_BYTES })
+  Object.assign(memory.congestionBytes, { link: STREAM_WINDOW_BYTES })
+  a.subscribe('t', handler)
+  await link.send(STREAMS, ...numbers(20).map((id) => `request t #${id}`))
+  await run(1)
+  assert.match(link.take('failure'), /^failure dropped/)
+  assert.equal(seen.open, 20 - new Set(link.numbersOf('failure')).size)
+  assert.equal(link.count('response'), 0)
+})
+
+test('an error follows the parts before it, and the parts of a slow iterable are sent at once', async () => {
+  const { link, a, run } = await accepted()
+  const later = deferred()
+  a.subscribe('t', async function* () {
+    await later.promise
+    yield 'part'
+    throw new Error('boom')
+  })
+  await link.send(STREAMS, 'request t #1')
+  later.resolve()
+  await run(1)
+  assert.match(link.take(), /^chunk #1 =part, failure threw #1/)
+})
+
+test('only an open-ended stream passes no deadline on to nested requests', async () => {
+  const { link, hold } = await accepted()
+  const { calls } = hold('t')
+  await link.send(
+    encodeFrame(FRAME.deadline, 5_000, '', Buffer.alloc(4)),
+    STREAMS,
+    'request t #1',
+    `mode #${MODE.stream | MODE.openEnded}`,
+    'request t #2',
+  )
+  assert.deepEqual(
+    calls.map(({ signal }) => Number.isFinite(signalDeadlines.get(signal))),
+    [true, false],
+  )
+})

@@ -1,0 +1,172 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { LinkEnvironment } from '../../../../src/links/context.ts'
+import {
+  CHUNK_COST_BYTES,
+  encodeFrame,
+  FRAME,
+  MODE,
+  STREAM_WINDOW_BYTES,
+} from '../../../../src/links/frames/protocol.ts'
+import { Parts, type StreamEnd } from '../../../../src/links/sending/stream-readers.ts'
+import { DONE } from '../../../../src/util/async-iterable.ts'
+import { SMALL_BUDGET, submit } from '../jobs.ts'
+import { inParts, linked } from '../scripted.ts'
+
+/** The cost of a part. */
+const EIGHTH = STREAM_WINDOW_BYTES / 8
+
+async function scene(environment?: Partial<LinkEnvironment>) {
+  const script = await linked(environment)
+  const { a, link, run } = script
+  /** Opens a stream, of which `count` parts have arrived. */
+  const open = async (count = 1) => {
+    const call = a.links.sender.request('b', 't', '', { stream: true })
+    await run()
+    const chunk = encodeFrame(
+      FRAME.chunk,
+      link.numbersOf('request').at(-1),
+      '',
+      Buffer.alloc(EIGHTH - CHUNK_COST_BYTES),
+    )
+    const add = (more = 1) => link.send(...Array(more).fill(chunk))
+    await add(count)
+    const parts = await call
+    assert.ok(parts instanceof Parts)
+    return { parts, add }
+  }
+  return { ...script, open, memory: a.links.memory }
+}
+
+test('confirms each quarter of the window that was read, until the stream is complete', async () => {
+  const { open, link, run } = await scene()
+  const { parts, add } = await open()
+  const confirmed = () =>
+    link.frames.filter(({ name }) => name === 'read').map(({ payload }) => payload.readUInt32BE() / EIGHTH)
+  await Promise.all([parts.next(), parts.next(), add(7)])
+  assert.deepEqual(confirmed(), [2])
+  for (let i = 0; i < 2; i++) await parts.next()
+  await link.send('response #last')
+  for await (const _ of parts) await run()
+  assert.deepEqual(confirmed(), [2, 2])
+})
+
+test('a part counts toward the window until its reading is confirmed', async () => {
+  const { open, link } = await scene()
+  const { parts, add } = await open(8)
+  await parts.next()
+  assert.equal(link.isClosed, false)
+  await add()
+  assert.equal(link.isClosed, true)
+})
+
+test('each end settles all waiting reads, is reported once, and frees the stream', async () => {
+  for (const end of ['response #last', 'failure dropped #last', 'return']) {
+    const { open, link, a } = await scene()
+    const { parts } = await open()
+    const hasFailed = end.startsWith('failure')
+    const reports: boolean[] = []
+    const report = (how: StreamEnd) => reports.push('error' in how)
+    Parts.whenEnded(parts, report)
+    await parts.next()
+    const reads = [parts.next(), parts.next()].map((read) => read.catch(({ reason }) => reason))
+    await (end === 'return' ? parts.return() : link.send(end))
+    for (const read of reads) assert.equal(await read, hasFailed ? 'full' : DONE)
+    assert.equal(a.links.sender.streams.open.size, 0)
+    await parts.return()
+    Parts.whenEnded(parts, report)
+    assert.deepEqual(reports, [hasFailed, hasFailed])
+  }
+})
+
+test('a stream that is garbage-collected is cancelled', async () => {
+  const finalizers: (() => void)[] = []
+  const { open, link, run, memory } = await scene({
+    whenCollected: (_, finalize) => void finalizers.push(finalize),
+  })
+  await open()
+  for (const finalize of finalizers) finalize()
+  await run()
+  assert.equal(link.count('cancel'), 1)
+  assert.equal(memory.bytes, 0)
+})
+
+test('the unread parts of a failed stream are kept for a minute, even if its member is gone', async () => {
+  const { open, link, run, memory, b } = await scene()
+  const { parts } = await open(2)
+  await parts.next()
+  await link.close()
+  b.list('left')
+  await run(59_000)
+  assert.equal(memory.bytes, EIGHTH)
+  await run(20_000)
+  assert.equal(memory.bytes, 0)
+  await assert.rejects(parts.next(), { reason: 'broken' })
+})
+
+test('a part for which there is no memory fails its stream, and leaves no gap', async () => {
+  const { open, link, memory } = await scene(SMALL_BUDGET)
+  const { parts } = await open()
+  await parts.next()
+  memory.held.bytes += memory.maxBytes
+  await link.send(...inParts(`chunk #${link.numbersOf('request').at(-1)}`, 2 * STREAM_WINDOW_BYTES))
+  memory.held.bytes -= memory.maxBytes
+  await link.send('chunk #last', 'response #last')
+  await assert.rejects(parts.next(), { reason: 'full', mayHaveRun: true })
+})
+
+test('at the limit of memory, the largest of the streams that nobody reads fails first', async () => {
+  const { open, run, memory, link } = await scene()
+  Object.assign(memory.parts, { maxBytes: 10 * EIGHTH })
+  const [active, small, large] = [await open(6), await open(1), await open(3)]
+  await run(1_000)
+  await active.parts.next()
+  await active.add()
+  assert.equal(link.count('cancel'), 0)
+  await large.add()
+  await assert.rejects(large.parts.next(), { reason: 'full' })
+  assert.equal(memory.bytes, 7 * EIGHTH)
+  for (const { parts } of [active, small]) assert.equal((await parts.next()).done, false)
+})
+
+test('a stream is open-ended only without a timeout, and its first part always has a deadline', async () => {
+  for (const timeout of [undefined, 2_000]) {
+    const script = await linked()
+    await script.run(1_000)
+    submit(script, { stream: true, timeout })
+    await script.run()
+    assert.equal(script.link.numbersOf('deadline').at(-1), timeout ?? 5_000)
+    assert.equal(script.link.numbersOf('mode')[0] & MODE.openEnded, timeout ? 0 : MODE.openEnded)
+  }
+})
+
+test('a worker cannot claim that a stream has not run once it has sent a part', async () => {
+  const { open, link } = await scene()
+  const { parts } = await open()
+  await parts.next()
+  await link.send('failure full #last')
+  await assert.rejects(parts.next(), { reason: 'broken', mayHaveRun: true })
+})
+
+test('a stream without a timeout lasts while it is read, and is cancelled if reading never begins', async () => {
+  const { open, link, run } = await scene()
+  const [begun, unread] = [await open(), await open()]
+  await begun.parts.next()
+  await run(59_000)
+  assert.equal(link.count('cancel'), 0)
+  await run(20_000)
+  assert.deepEqual(link.numbersOf('cancel'), link.numbersOf('request').slice(-1))
+  await assert.rejects(unread.parts.next(), { reason: 'timeout', mayHaveRun: true })
+})
+
+test('with the whole budget in use, unread parts get a quarter of their share, also of a complete stream', async () => {
+  const { open, link, memory } = await scene()
+  Object.assign(memory.parts, { maxBytes: 12 * EIGHTH })
+  const [running, complete] = [await open(1), await open(2)]
+  await link.send('response #last')
+  memory.backlog.bytes += memory.maxBytes
+  await running.add()
+  memory.backlog.bytes = 0
+  await assert.rejects(complete.parts.next(), { reason: 'full', mayHaveRun: true })
+  assert.equal(memory.bytes, 2 * EIGHTH)
+})
