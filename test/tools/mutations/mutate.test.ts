@@ -62,7 +62,7 @@ test('orders the related tests by their distance from the source', () => {
     'test/simulator/links/changed.test.ts',
     'test/unit/links/sending/lane.test.ts',
     'test/unit/links/links.test.ts',
-    'test/simulator/links/turns.full.test.ts',
+    'test/simulator/links/turns.test.ts',
     'test/simulator/links/cycles.full.test.ts',
   ]
   const all = [...related, 'test/unit/wire/peer.test.ts', 'test/simulator/gossip/seeds.test.ts'].sort()
