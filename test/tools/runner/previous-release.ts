@@ -64,6 +64,11 @@ export const OUTDATED_TESTS = new Map<string, string>([
     'emits resync for any member on each member that has missed events of exited senders',
     'the absence causes a second resync',
   ],
+  ['the table has every method, property and event of Cluster', 'it lacks requestAny()'],
+  [
+    'repeats new tags to a member that was unreachable, without the help of digests',
+    'a member without push/pulls gossips its news',
+  ],
 ])
 
 /** Returns the directory `dist` of the copy. */
