@@ -1,5 +1,6 @@
 /** Runs single tests in a thread in which some modules are replaced. */
 import { once } from 'node:events'
+import { aborted } from 'node:util'
 import { Worker } from 'node:worker_threads'
 import { modulePath } from '../../support/checkout.ts'
 import type { HookData } from './hooks.ts'
@@ -42,6 +43,7 @@ const DEFAULT_LIMIT_MS = 30_000
 export class TestThread {
   readonly #setup: Setup
   readonly #signal: AbortSignal
+  readonly #aborted: Promise<void>
   #worker: Worker | undefined
   #loadedFile: string | undefined
 
@@ -49,6 +51,7 @@ export class TestThread {
   constructor(replacement: Setup['replacement'], mutantCount: number, signal: AbortSignal) {
     this.#setup = { replacement, mutantCount, switchName: SWITCH }
     this.#signal = signal
+    this.#aborted = aborted(signal, this)
   }
 
   load(file: string): Promise<Outcome> {
@@ -57,7 +60,8 @@ export class TestThread {
   }
 
   async stop(): Promise<void> {
-    await this.#worker?.terminate()
+    // A thread that does not end must not hold the report beyond the time limit.
+    await Promise.race([this.#worker?.terminate(), this.#aborted])
     this.#worker = undefined
     this.#loadedFile = undefined
   }
