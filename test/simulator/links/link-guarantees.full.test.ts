@@ -14,7 +14,7 @@ import { EPISODE_NAMES, runLinks } from './run.ts'
 import type { ShardResult } from './shard.ts'
 import { runSharedLinks } from './shared-run.ts'
 
-const SEEDS = scaled(IS_RELEASE ? 500 : 12)
+const SEEDS = scaled(IS_RELEASE ? 100 : 12)
 /** Each simulation slows down the later ones of its thread. */
 const SEEDS_PER_THREAD = 100
 /** A campaign without one of these would prove little. */

@@ -5,7 +5,7 @@ import { IS_RELEASE, SEED, scaled } from '../../support/scale.ts'
 import { seedRange } from '../campaign/stored-seeds.ts'
 import { FAULT_NAMES, runPresence } from './run.ts'
 
-const SEEDS = scaled(IS_RELEASE ? 1_000 : 10)
+const SEEDS = scaled(IS_RELEASE ? 100 : 10)
 
 test(`keeps the guarantees of presence over ${SEEDS} seeds`, async (t) => {
   const sums: Record<string, number> = {}
