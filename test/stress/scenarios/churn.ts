@@ -17,7 +17,7 @@ const BOUND = 75_000
 /** One in this many real members ends without a leave. */
 const SILENT = 8
 /** Names of real members. A name is used again after its member has ended. */
-const REAL_NAMES = 30
+export const VISITOR_NAMES: readonly string[] = Array.from({ length: 30 }, (_, i) => `visitor-${i}`)
 
 /** Makes this number of changes per second. At the end all members that came have left. */
 export async function comeAndGo(
@@ -73,7 +73,7 @@ class Visitors {
   #begun = 0
   readonly #pool: StressPool
   readonly #allLeave: boolean
-  readonly #free = Array.from({ length: REAL_NAMES }, (_, i) => `visitor-${i}`)
+  readonly #free = [...VISITOR_NAMES]
   readonly #here = new Set<Promise<void>>()
 
   constructor(pool: StressPool, allLeave: boolean) {

@@ -7,7 +7,7 @@
 import { wallClock } from '../../support/processes/child-process.ts'
 import type { Scenario } from '../pool.ts'
 import type { PoolMember } from '../pool-members.ts'
-import { comeAndGo } from './churn.ts'
+import { comeAndGo, VISITOR_NAMES } from './churn.ts'
 import { freezes } from './frozen-processes.ts'
 import { newKey, oneKey, rotations } from './key-rotation.ts'
 import { attacks, forgeries } from './malformed-packets.ts'
@@ -73,6 +73,8 @@ export const everything: Scenario = {
       const half = (performance.now() + until) / 2
       // An agent that has rightly suspected another one can miss its refutation, which Serf does not repeat.
       const outdated = pool.record.expectFailure(agentsOf([...killed, ...frozen]), agentsOf(pool.members))
+      // A frozen seed can give a newcomer an old incarnation, to which the news of the kill still applies.
+      const belated = pool.record.expectFailure(agentsOf(killed), VISITOR_NAMES)
       const [last] = await Promise.all([
         rotations(sealed, key, until - 5_000),
         comeAndGo(pool, 20, until),
@@ -88,6 +90,7 @@ export const everything: Scenario = {
         slowListeners(pool, agent, 20, until),
       ])
       key = last
+      belated.until = wallClock()
       outdated.until = wallClock() + MAX_SUSPICION_MS
       await pool.recover(BOUND)
       await sealed.recover(BOUND)
