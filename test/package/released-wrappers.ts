@@ -51,3 +51,8 @@ export const typedWrapper = (counter: Counter): Pick<Counter, keyof Calls> => ({
 
 export const typedCall = (counter: Counter): Promise<TypedAnswer<number>> =>
   counter.request<'add'>('a', 'add', 1)
+
+export const typedSpread = (counter: Counter): Pick<Counter, keyof Calls> => ({
+  request: (...args) => counter.request(...args),
+  requestOwner: (key, topic, ...rest) => counter.requestOwner(key, topic, ...rest),
+})

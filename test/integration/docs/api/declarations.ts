@@ -126,7 +126,7 @@ export function referencesOf(node: ts.Node): Named[] {
 export function overloadsOf(node: ts.Declaration): ts.Declaration[] {
   if (!ts.isClassDeclaration(node.parent)) return []
   const all = node.parent.members.filter(
-    (one) => ts.isMethodDeclaration(one) && !one.body && nameOf(one) === nameOf(node),
+    (one) => ts.isMethodDeclaration(one) && !one.body && nameOf(one) === nameOf(node) && isPublic(one),
   )
   return all[0]?.getText().includes('StreamOption') ? all : []
 }
