@@ -215,3 +215,37 @@ test('allowDraining has no effect unless the caller drains and no worker is read
   await sim.settled(Promise.all(times(3, () => b.requestAny('job', '', options))))
   assert.deepEqual(started, [])
 })
+
+test('a starting worker gets a job only if the filter allows that', async (t) => {
+  const { sim, a, b, failure } = await scene(t, { ready: false })
+  work(b, 0)
+  assert.equal((await failure(a.requestAny('job'))).reason, 'no-subscriber')
+  for (const ready of [false, undefined])
+    assert.equal((await sim.settled(a.requestAny('job', '', { ready }))).from, 'n2')
+})
+
+test('a job counts as one request, however many workers refuse it', async (t) => {
+  const { sim, a, b, c, stat } = await scene(t)
+  for (const worker of [b, c]) work(worker, 5_000, 1)
+  const others = submit(b, 2)
+  await sim.settled(a.subscribers('job'))
+  await sim.advance('1s')
+  await sim.settled(Promise.all([others, submit(a, 1)]))
+  assert.equal(await stat(a, 'requests.sent'), 1)
+})
+
+test('a stream names the worker that has taken the job', async (t) => {
+  const { sim, a, c } = await scene(t)
+  c.subscribe('job', async function* () {
+    yield 'token'
+  })
+  const parts = await sim.settled(a.requestAny('job', '', { stream: true }))
+  assert.equal(parts.from, 'n3')
+  await parts.return()
+})
+
+test('rejects a job after the shutdown', async (t) => {
+  const { sim, a, failure } = await scene(t)
+  await sim.settled(a.shutdown())
+  assert.equal((await failure(a.requestAny('job'))).code, 'ERR_CLUSTER_CLOSED')
+})

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { Places } from '../../../../src/links/receiving/places.ts'
 import { JOBS, SMALL_BUDGET } from '../jobs.ts'
 import { MiB } from '../scene.ts'
 import { accepted } from '../scripted.ts'
@@ -78,4 +79,19 @@ test('a caller gets no place until it has read its responses', async () => {
   assert.equal(link.take('places'), '')
   await link.resume()
   assert.equal(link.take('places'), 'places t #1')
+})
+
+test('a topic is forgotten after its last job', () => {
+  const visited: string[] = []
+  const places = new Places({
+    isSubscribed: (topic) => visited.push(topic) > 0,
+    roomOf: () => 1,
+    roomFor: () => 1,
+  })
+  for (const topic of ['busy', 'idle']) places.countQueued(topic, 1)
+  places.countQueued('idle', -1)
+  places.tick()
+  visited.length = 0
+  places.tick()
+  assert.deepEqual(visited, ['busy'])
 })
