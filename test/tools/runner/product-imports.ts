@@ -1,15 +1,24 @@
 /** Which modules of the product a compiled test imports by their paths, instead of by the package's name. */
 import { existsSync, readFileSync } from 'node:fs'
-import { dirname, relative, resolve, sep } from 'node:path'
+import { dirname, join, relative, resolve, sep } from 'node:path'
 
-/** Includes the imports of the test's helpers. The paths are relative to `dist`, with forward slashes. */
+/**
+ * Includes the imports of the test's helpers, and of the programs that it names with `new URL()`.
+ * The paths are relative to `dist`, with forward slashes.
+ */
 export function productImportsOf(module: string, dist: string, seen = new Set<string>()): string[] {
   if (seen.has(module)) return []
   seen.add(module)
   const path = relative(dist, module).replaceAll(sep, '/')
   if (/^(src|workers)\//.test(path)) return [path]
-  const imports = readFileSync(module, 'utf8').matchAll(/^(?:import|export) (?:.* from )?"(\.[^"]+)"/gm)
-  return [...imports].flatMap(([, next]) => productImportsOf(resolve(dirname(module), next), dist, seen))
+  const code = readFileSync(module, 'utf8')
+  const targetsOf = (pattern: RegExp): string[] =>
+    [...code.matchAll(pattern)].map(([, specifier]) => resolve(dirname(module), specifier))
+  const imports = targetsOf(/^(?:import|export) (?:.* from )?"(\.[^"]+)"/gm)
+  const programs = targetsOf(/new URL\("([^"]+\.js)", import\.meta\.url\)/g).filter(
+    (program) => program.startsWith(join(dist, 'test')) && existsSync(program),
+  )
+  return [...imports, ...programs].flatMap((next) => productImportsOf(next, dist, seen))
 }
 
 /**
