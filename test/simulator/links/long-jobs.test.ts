@@ -59,7 +59,7 @@ async function scene(t: TestContext, seed = 1) {
     await settled(cluster.shutdown())
     return how
   }
-  return { sim, caller, owner, next, warnings, started, serve, send, settled, end }
+  return { sim, caller, owner, next, key, warnings, started, serve, send, settled, end }
 }
 
 // Most of the large ones still wait in the caller's queue.
@@ -74,6 +74,26 @@ for (const bytes of [0, 1_000_000])
     assert.deepEqual(started, range(12))
     assert.deepEqual(warnings, [])
   })
+
+test('a call that is given back after its deadline fails with timeout', async (t) => {
+  const { sim, caller, owner, next, key, serve, send, settled } = await scene(t)
+  const [callerNode, ownerNode] = sim.nodes
+  serve(owner)
+  void send(2)
+  const outcome = outcomeOf(caller.requestOwner(key, 'job', '', { tags, timeout: 4_000 }))
+  await sim.advance(100)
+  owner.drain().catch(() => undefined)
+  await sim.advance('1s')
+  // The caller sends its recall, and reads the reply only after the deadline.
+  ownerNode.block()
+  serve(next)
+  await sim.advance('1s')
+  callerNode.block()
+  ownerNode.unblock()
+  await sim.advance('2s')
+  callerNode.unblock()
+  assert.equal(await settled(outcome), 'timeout false')
+})
 
 test('jobs stay at a draining owner until the next one subscribes', async (t) => {
   const { sim, owner, next, serve, send, settled } = await scene(t)
