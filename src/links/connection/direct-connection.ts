@@ -1,7 +1,7 @@
 /**
  * The second connection of a link, between the two main threads. The dialer, and then the acceptor,
  * writes `moved` as its last frame on the first connection, and continues the same stream here. The
- * first connection stays open, since gossip ends the link by closing it.
+ * first connection stays open, since gossip ends the link by closing it. Only a retired link can outlast it.
  *
  * Either connection can overtake the other, with its bytes and with its end.
  */

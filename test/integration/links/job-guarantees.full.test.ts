@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { describe, type TestContext, test } from 'node:test'
 import { eventually } from '../../support/eventually.ts'
 import { PATIENCE_MS } from '../../support/jobs/application.ts'
-import { historiesOf } from '../../support/jobs/rules.ts'
+import { historiesOf, runningHandlers } from '../../support/jobs/rules.ts'
 import { DETECTING, folderOf } from '../../support/local.ts'
 import { VirtualNetwork, withoutNamespaces } from '../../support/networks/virtual-network.ts'
 import { freeze } from '../../support/processes/child-process.ts'
@@ -36,6 +36,25 @@ describe('jobs and streams', { skip, concurrency: 2 }, () => {
       await cluster.drain(leaving)
     }
     await cluster.progress()
+    await cluster.finish('graceful', caller)
+  })
+
+  test("a long job and a long stream outlast the host process of their worker's share", async (t) => {
+    const cluster = new JobCluster(t)
+    const share = shareOf(t, 'workers')
+    const host = await cluster.start('caller', share)
+    const caller = await cluster.start('caller')
+    const worker = await cluster.start('worker', share)
+    for (const isStream of [false, true])
+      await caller.call('submit', 1, { isStream, parts: PATIENCE_MS / 100, writeMs: 100, ending: 'abort' })
+    await cluster.until('both run', (entries) => runningHandlers(entries).length === 2)
+    await eventually('the link is direct', async () => (await caller.call('paths')).includes('direct'))
+    await cluster.drain(host)
+    await eventually('a link through the new host process', async () =>
+      (await worker.call('paths')).includes('relayed'),
+    )
+    assert.equal(runningHandlers(cluster.entries()).length, 2)
+    await caller.call('cancelAll')
     await cluster.finish('graceful', caller)
   })
 

@@ -43,6 +43,7 @@ const functions = {
 
   join: async (seeds: string[]) => void (await cluster.join(seeds)),
   readyMembers: () => cluster.members({ ready: true }).map((member) => member.name),
+  paths: () => cluster.links().map(({ path }) => path),
   stopTraffic: () => application.stopTraffic(),
   cancelAll: () => application.cancelAll(),
   leftovers: () => application.leftovers(),

@@ -1,0 +1,96 @@
+/** Long requests in the other processes of a share, while its host process hands the member over. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { ClusterOptions } from '../../../src/options/options.ts'
+import { LinkWorld } from '../../support/link-world.ts'
+import { tally, WITH_KEY } from './scene.ts'
+
+const JOB_MS = 60_000
+
+async function scene(options: ClusterOptions = {}) {
+  const world = new LinkWorld()
+  const caller = world.add('caller', WITH_KEY)
+  const worker = world.add('workers', { ...WITH_KEY, share: 'test', ...options })
+  const signals: AbortSignal[] = []
+  worker.subscribe('job', (message) => {
+    signals.push(message.signal)
+    return world.sleep(Number(message.text())).then(() => 'done')
+  })
+  const call = (ms: number, signal?: AbortSignal) => {
+    const reply = caller.request('workers', 'job', ms, { timeout: 2 * JOB_MS, signal })
+    reply.catch(() => undefined)
+    return reply
+  }
+  const handOver = async () => {
+    await world.outcome(worker.host.ask({ type: 'retire-links' }))
+    worker.host.stop()
+    await world.run(100)
+    worker.host.start()
+    await world.run(2_000)
+  }
+  const paths = () => worker.links.describe().map(({ path }) => path)
+  await world.outcome(call(0))
+  return { world, worker, signals, call, handOver, paths }
+}
+
+// The youngest request crosses the frame `retire`.
+for (const ageMs of [0.5, 10, 5_000])
+  test(`a request that is ${ageMs} ms old outlasts two hand-overs`, async () => {
+    const { world, call, handOver, paths } = await scene()
+    const job = call(JOB_MS)
+    await world.run(ageMs)
+    await handOver()
+    await handOver()
+    assert.deepEqual(await tally(world, [job, call(0)]), { done: 2 })
+    await world.run(2_000)
+    assert.deepEqual(paths(), ['relayed'])
+    assert.equal(world.openConnections.length, 1)
+  })
+
+test('only a long request to a share moves its link before a hand-over', async () => {
+  for (const [share, ms, path] of [
+    ['test', 400, 'relayed'],
+    ['test', 1_100, 'direct'],
+    [undefined, 1_100, 'relayed'],
+  ] as const) {
+    const { world, call, paths } = await scene({ share })
+    for (let i = 0; i < 4; i++) await world.outcome(call(ms))
+    assert.deepEqual(paths(), [path])
+  }
+})
+
+test('after a hand-over, the caller can still cancel, and detects a kill', async () => {
+  const { world, worker, signals, call, handOver } = await scene()
+  const controller = new AbortController()
+  const [, job] = [call(JOB_MS, controller.signal), call(JOB_MS)]
+  await world.run(10)
+  await handOver()
+  controller.abort()
+  await world.run(10)
+  assert.deepEqual(
+    signals.slice(1).map(({ aborted }) => aborted),
+    [true, false],
+  )
+  worker.kill()
+  assert.deepEqual(await tally(world, [job]), { 'broken, may have run': 1 })
+})
+
+test('a drain after a hand-over waits until the caller has read the response', async () => {
+  const { world, worker, call, handOver } = await scene()
+  const job = call(JOB_MS)
+  await world.run(10)
+  await handOver()
+  world.delay = 200
+  worker.leave()
+  await world.outcome(worker.links.ending.finishReceiving())
+  assert.ok(!((await world.outcome(job, 0)) instanceof Error))
+})
+
+test('without a direct connection, a hand-over fails a long request', async () => {
+  const { world, signals, call, handOver } = await scene({ directPort: false })
+  const job = call(JOB_MS)
+  await world.run(10)
+  await handOver()
+  assert.deepEqual(await tally(world, [job]), { 'broken, may have run': 1 })
+  assert.equal(signals[1].aborted, true)
+})
