@@ -104,8 +104,11 @@ export function playUntilCovered(first: readonly number[]): ChaosReport[] {
   return reports
 }
 
-export function assertFewFalsePositives(reports: readonly ChaosReport[]): void {
+export function assertFewFalsePositives(
+  reports: readonly ChaosReport[],
+  maxShare = MAX_FALSE_POSITIVE_SHARE,
+): void {
   const seeds = reports.filter(({ falselyFailed }) => falselyFailed > 0).map(({ seed }) => seed)
-  const limit = Math.max(1, MAX_FALSE_POSITIVE_SHARE * reports.length)
+  const limit = Math.max(1, maxShare * reports.length)
   assert.ok(seeds.length <= limit, `healthy members were declared failed: seeds ${seeds.join()}`)
 }

@@ -8,6 +8,8 @@ import { assertFewFalsePositives, POOLS, SMALL_SEEDS } from './campaigns.ts'
 /** An idle member needs a fifth of this. */
 const CORES_PER_MEMBER = 0.001_5
 const MEMBERS = 36
+/** With packet loss on a saturated host, about 4% of the scenarios have a false positive. */
+const MAX_FALSE_POSITIVE_SHARE = 0.1
 
 test('keeps all invariants while a saturated cluster forms, is split and heals', () => {
   const { falseFailures } = play({
@@ -33,5 +35,5 @@ test('keeps all invariants in random scenarios on a saturated host', () => {
     const scenario = scenarioOf(seed, POOLS)
     return play({ ...scenario, cores: scenario.nodes * CORES_PER_MEMBER })
   })
-  assertFewFalsePositives(reports)
+  assertFewFalsePositives(reports, MAX_FALSE_POSITIVE_SHARE)
 })
