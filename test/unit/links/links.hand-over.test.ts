@@ -30,7 +30,7 @@ async function scene(options: ClusterOptions = {}) {
   }
   const paths = () => worker.links.describe().map(({ path }) => path)
   await world.outcome(call(0))
-  return { world, worker, signals, call, handOver, paths }
+  return { world, caller, worker, signals, call, handOver, paths }
 }
 
 // The youngest request crosses the frame `retire`.
@@ -93,4 +93,41 @@ test('without a direct connection, a hand-over fails a long request', async () =
   await handOver()
   assert.deepEqual(await tally(world, [job]), { 'broken, may have run': 1 })
   assert.equal(signals[1].aborted, true)
+})
+
+test('a hand-over moves a link with a young request at once', async () => {
+  for (const ageMs of [0.5, 10]) {
+    const { world, worker, call, paths } = await scene()
+    void call(JOB_MS)
+    await world.run(ageMs)
+    void worker.host.ask({ type: 'retire-links' })
+    await world.run(20)
+    assert.deepEqual(paths(), ['direct'])
+  }
+})
+
+test('a link that has outlasted a hand-over expires, even if its caller keeps it open', async () => {
+  const { world, caller, call, handOver, paths } = await scene()
+  void call(JOB_MS)
+  await world.run(10)
+  await handOver()
+  await world.outcome(call(0))
+  await world.run(1_000)
+  caller.block()
+  await world.run(JOB_MS + 31_000)
+  assert.deepEqual(paths(), ['relayed'])
+})
+
+test('without a hand-over, each end closes the link with its first connection', async () => {
+  for (const isCaller of [true, false]) {
+    const { world, signals, call } = await scene()
+    void call(JOB_MS)
+    await world.run(2_000)
+    const [first] = world.openConnections
+    const end = isCaller ? first : first.other
+    end.isDropped = true
+    end.reset()
+    await world.run(2_000)
+    assert.equal(signals[1].aborted, true)
+  }
 })
