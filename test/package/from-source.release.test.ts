@@ -6,9 +6,8 @@ import { LONG_COMMAND_TIMEOUT_MS, nodeBinary, root, run, withoutRegistry } from 
 const skip = await withoutRegistry()
 
 test('runs all unit tests from source', { skip }, async () => {
-  // In one process they take half the CPU time.
-  const args = ['--test', '--test-isolation=none', '--test-reporter=tap', 'test/unit/**/*.test.ts']
+  const args = ['test/tools/runner/run.ts']
   const options = { cwd: root, killSignal: 'SIGKILL', timeout: LONG_COMMAND_TIMEOUT_MS } as const
   const output = await run(await nodeBinary('24'), args, options)
-  assert.match(output, /^# pass [1-9]\d{3}$/m)
+  assert.match(output, /^[1-9]\d{3} passed, 0 failed/m)
 })
