@@ -131,3 +131,17 @@ test('without a hand-over, each end closes the link with its first connection', 
     assert.equal(signals[1].aborted, true)
   }
 })
+
+for (const ageMs of [10, 5_000])
+  test(`a request that is ${ageMs} ms old outlasts a hand-over while its own process drains`, async () => {
+    const { world, worker, call, handOver } = await scene()
+    worker.host.attach()
+    const job = call(JOB_MS)
+    await world.run(ageMs)
+    worker.leave()
+    const drained = worker.links.ending.finishReceiving()
+    await world.run(10)
+    await handOver()
+    assert.deepEqual(await tally(world, [job]), { done: 1 })
+    await world.outcome(drained, 1_000)
+  })
