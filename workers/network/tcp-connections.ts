@@ -6,6 +6,7 @@ import { connect, type Socket, type TcpNetConnectOpts } from 'node:net'
 import { MAX_UNREAD_LINK_BYTES } from '../../src/mail/link-window.ts'
 import type { StreamEvents, Streams } from '../../src/mail/transport.ts'
 import { Ipv6Zones } from './ipv6-zones.ts'
+import { keepReadingAfterWriteErrors } from './write-errors.ts'
 
 /**
  * A write behind this many unsent bytes closes the connection. A push/pull is a single write, and a
@@ -86,13 +87,14 @@ export class TcpConnections implements Streams {
   /** Adds an open socket under this number. */
   adopt(stream: number, socket: Socket): void {
     this.#sockets.set(stream, socket)
+    keepReadingAfterWriteErrors(socket)
     let error = ''
     socket.on('error', (reason) => {
       error = reason.message
     })
     socket.on('data', (bytes) => this.#events.data(stream, bytes))
     socket.once('end', () => {
-      if (this.#sockets.get(stream) === socket) this.#events.closed(stream, '')
+      if (this.#sockets.get(stream) === socket) this.#events.closed(stream, socket.errored?.message ?? '')
     })
     socket.once('close', () => {
       if (this.#sockets.get(stream) !== socket) return

@@ -9,6 +9,7 @@
 import type { Socket } from 'node:net'
 import { deserialize, serialize } from 'node:v8'
 import { clearTimeout, setTimeout } from '../../src/system/timers.ts'
+import { keepReadingAfterWriteErrors } from '../network/write-errors.ts'
 
 const HEADER_BYTES = 4
 const JSON_START = 0x7b
@@ -130,13 +131,4 @@ export class Frames<Sent> {
     this.socket.destroy()
     this.#events.malformed()
   }
-}
-
-/**
- * Node destroys a socket when a write fails. A process that was blocked while the host process
- * exited would then lose the messages that wait in the kernel, which include its last events.
- */
-function keepReadingAfterWriteErrors(socket: Socket): void {
-  const writev = socket._writev?.bind(socket)
-  if (writev !== undefined) socket._writev = (chunks, done) => writev(chunks, () => done())
 }
