@@ -10,8 +10,17 @@ const running = new Set<ChildProcess>()
 
 /** Kills `child` when this process ends, if it still runs. */
 export function killAtExit(child: ChildProcess): void {
+  // A closed terminal sends SIGHUP, at which servers only reload. Tests without a child use that signal themselves.
+  if (running.size === 0) process.on('SIGHUP', exit)
   running.add(child)
-  child.once('exit', () => running.delete(child))
+  child.once('exit', () => {
+    running.delete(child)
+    if (running.size === 0) process.off('SIGHUP', exit)
+  })
+}
+
+function exit(): never {
+  process.exit(1)
 }
 
 process.once('exit', () => {
@@ -20,7 +29,7 @@ process.once('exit', () => {
 // The test runner ends a file that hangs with SIGTERM, and Ctrl-C sends SIGINT. Without a listener
 // neither runs the handler above. A process group often gets the signal twice. The second must not
 // interrupt the clean-up.
-for (const signal of ['SIGTERM', 'SIGINT'] as const) process.on(signal, () => process.exit(1))
+for (const signal of ['SIGTERM', 'SIGINT'] as const) process.on(signal, exit)
 
 /** Kills a process that was started `detached`, and all that it has started. */
 export function killGroup({ pid }: ChildProcess): void {

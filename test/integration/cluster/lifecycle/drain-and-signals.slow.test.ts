@@ -380,21 +380,21 @@ test('ends the process at a second signal', {
 })
 
 test('removes the handlers of handleSignals() on request', async (t) => {
-  const before = process.listenerCount('SIGHUP')
+  const before = process.listenerCount('SIGWINCH')
   let ended = 0
   const failing = {
     drain: () => Promise.reject(new Error('no drain')),
     leave: () => Promise.reject(new Error('no leave')),
     shutdown: async () => undefined,
   }
-  const options = { signals: ['SIGHUP' as const], drain: {}, ended: () => (ended += 1) }
+  const options = { signals: ['SIGWINCH' as const], drain: {}, ended: () => (ended += 1) }
   handleSignals(failing, options)()
-  assert.equal(process.listenerCount('SIGHUP'), before)
+  assert.equal(process.listenerCount('SIGWINCH'), before)
   const remove = handleSignals(failing, options)
   t.after(remove)
-  process.emit('SIGHUP', 'SIGHUP')
+  process.emit('SIGWINCH', 'SIGWINCH')
   await until(() => ended === 1, 'it is over all the same')
-  assert.equal(process.listenerCount('SIGHUP'), before)
+  assert.equal(process.listenerCount('SIGWINCH'), before)
 })
 
 async function signalled(t: TestContext, seed: Cluster, how: string) {
