@@ -95,6 +95,26 @@ test('a call that is given back after its deadline fails with timeout', async (t
   assert.equal(await settled(outcome), 'timeout false')
 })
 
+test('a recalled call that the next owner refuses has the usual number of attempts', async (t) => {
+  const { sim, caller, owner, next, key, serve, send, settled } = await scene(t)
+  const [, ownerNode] = sim.nodes
+  serve(owner)
+  void send(2)
+  const outcome = outcomeOf(caller.requestOwner(key, 'job', '', { tags, timeout: 20_000 }))
+  await sim.advance(100)
+  owner.drain().catch(() => undefined)
+  await sim.advance('1s')
+  // The next owner unsubscribes between the recall and its reply.
+  ownerNode.block()
+  const subscription = serve(next)
+  await sim.advance('1s')
+  subscription.close()
+  ownerNode.unblock()
+  await sim.advance('10s')
+  serve(next)
+  assert.equal(await settled(outcome), 'no-subscriber false')
+})
+
 test('jobs stay at a draining owner until the next one subscribes', async (t) => {
   const { sim, owner, next, serve, send, settled } = await scene(t)
   serve(owner)
