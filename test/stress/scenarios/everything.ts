@@ -31,6 +31,11 @@ const MAX_SUSPICION_MS = 44_000
  * also waits for a frozen peer, since it dials one at a time.
  */
 const MAX_REJOIN_DELAY_MS = 5_000
+/**
+ * A frozen seed can give a newcomer an old incarnation of a restarted agent, to which the news of its
+ * kill still applies. This time covers one freeze and the spread of that news.
+ */
+const MAX_BELATED_REPORT_MS = 15_000
 /** Kills end 15 s before their round, and key rotations 5 s, so a shorter round would lack them. */
 const MIN_ROUND_MS = 20_000
 
@@ -67,14 +72,16 @@ export const everything: Scenario = {
     await sealed.start({ folkmoot: 2, serf: 2, key, forgetAfter: FORGET_AFTER })
     const sampled = [...pool.members, ...sealed.members].filter((member) => !killed.includes(member))
     const unharmed = pool.members.filter((member) => ![...killed, ...frozen].includes(member))
+    const excuseVisitors = (restarted: PoolMember): void => {
+      pool.record.expectFailure(agentsOf([restarted]), VISITOR_NAMES).until =
+        wallClock() + MAX_BELATED_REPORT_MS
+    }
     const end = pool.end()
     while (performance.now() < end) {
       const until = performance.now() + Math.max(MIN_ROUND_MS, Math.min(ROUND, end - performance.now()))
       const half = (performance.now() + until) / 2
       // An agent that has rightly suspected another one can miss its refutation, which Serf does not repeat.
       const outdated = pool.record.expectFailure(agentsOf([...killed, ...frozen]), agentsOf(pool.members))
-      // A frozen seed can give a newcomer an old incarnation, to which the news of the kill still applies.
-      const belated = pool.record.expectFailure(agentsOf(killed), VISITOR_NAMES)
       const [last] = await Promise.all([
         rotations(sealed, key, until - 5_000),
         comeAndGo(pool, 20, until),
@@ -84,13 +91,12 @@ export const everything: Scenario = {
         loss(pool, 15, half),
         flaps(pool, until, MAX_SUSPICION_MS),
         freezes(pool, frozen, until - 10_000),
-        kills(pool, killed, until - 15_000, MAX_REJOIN_DELAY_MS),
+        kills(pool, killed, until - 15_000, MAX_REJOIN_DELAY_MS, excuseVisitors),
         attacks(pool, 300, until, [pool.folkmoot[0], pool.folkmoot[1]]),
         forgeries(sealed, 300, until),
         slowListeners(pool, agent, 20, until),
       ])
       key = last
-      belated.until = wallClock()
       outdated.until = wallClock() + MAX_SUSPICION_MS
       await pool.recover(BOUND)
       await sealed.recover(BOUND)

@@ -68,10 +68,13 @@ export async function kills(
   victims: readonly PoolMember[],
   until: number,
   delayMs = 0,
+  onRestarted?: (victim: PoolMember) => void,
 ): Promise<void> {
   while (performance.now() < until) {
     const down = DOWN.from + pool.random.next() * (DOWN.to - DOWN.from)
-    await killAndRestart(pool, pool.pick(victims), down, { within: BACK_WITHIN + delayMs })
+    const victim = pool.pick(victims)
+    await killAndRestart(pool, victim, down, { within: BACK_WITHIN + delayMs })
+    onRestarted?.(victim)
     await pool.pause(BETWEEN.from, BETWEEN.to)
   }
 }
