@@ -16,9 +16,23 @@ test('frames arrive wherever the stream is split', () => {
   }
 })
 
-test('a failed write does not discard what can still be read', () => {
+for (const code of ['EPIPE', 'ECONNRESET', 'ENOTCONN', 'EOF'])
+  test(`a write that fails with ${code} does not discard what can still be read`, async () => {
+    const socket = new FakeSocket()
+    const received: object[] = []
+    const closed = new Promise((resolve) => socket.once('close', resolve))
+    socket.writeError = Object.assign(new Error(`write ${code}`), { code })
+    framesOf(socket, (message) => received.push(message)).send({})
+    assert.equal(socket.errored, null)
+    socket.push(bytesOf({ type: 'last' }))
+    socket.push(null)
+    await closed
+    assert.deepEqual(received, [{ type: 'last' }])
+  })
+
+test('a write that fails for another reason ends the connection, since a frame is missing', () => {
   const socket = new FakeSocket()
-  socket.writeError = new Error('EPIPE')
+  socket.writeError = Object.assign(new Error('write ENOBUFS'), { code: 'ENOBUFS' })
   framesOf(socket).send({})
-  assert.equal(socket.errored, null)
+  assert.equal(socket.errored, socket.writeError)
 })
