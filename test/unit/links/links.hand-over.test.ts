@@ -106,6 +106,15 @@ test('a hand-over moves a link with a young request at once', async () => {
   }
 })
 
+test('a link without requests leaves the direct port to the others at a hand-over', async () => {
+  const { world, caller, worker } = await scene()
+  // The caller would otherwise close the link, which withdraws any offer.
+  caller.block()
+  void worker.host.ask({ type: 'retire-links' })
+  await world.run(20)
+  assert.equal(world.listeners.size, 0)
+})
+
 test('a link that has outlasted a hand-over expires, even if its caller keeps it open', async () => {
   const { world, caller, call, handOver, paths } = await scene()
   void call(JOB_MS)
