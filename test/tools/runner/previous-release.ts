@@ -58,18 +58,7 @@ const ALL_EXAMPLES = 'docs/examples.'
 const MAX_FILES = 30
 
 /** Titles of tests that expect a result which was wrong or is no longer supported, with the reason. */
-export const OUTDATED_TESTS = new Map<string, string>([
-  ['is emitted when events cannot be recovered', 'the pause itself causes an earlier resync'],
-  [
-    'emits resync for any member on each member that has missed events of exited senders',
-    'the absence causes a second resync',
-  ],
-  ['the table has every method, property and event of Cluster', 'it lacks requestAny()'],
-  [
-    'repeats new tags to a member that was unreachable, without the help of digests',
-    'a member without push/pulls gossips its news',
-  ],
-])
+export const OUTDATED_TESTS = new Map<string, string>()
 
 /** Returns the directory `dist` of the copy. */
 function copyRelease(): string {
