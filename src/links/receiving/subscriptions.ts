@@ -115,6 +115,11 @@ export class Subscriptions implements HandlerTable {
     for (const topic of this.#topics.values()) yield* topic
   }
 
+  /** The subscription that handles the requests of each topic. */
+  *responders(): Iterable<readonly [string, Subscriber]> {
+    for (const [name, { forRequest }] of this.#topics) if (forRequest) yield [name, forRequest[0]]
+  }
+
   add(name: string, handler: MessageHandler, options: SubscribeOptions = {}): Subscription {
     validateTopic('subscribe', name)
     if (typeof handler !== 'function') throw new InvalidArgument('subscribe: the handler must be a function')
