@@ -33,6 +33,11 @@ export class LinkPayload implements Payload {
     return #content in received && typeof received.#content === 'string' ? received.#content : undefined
   }
 
+  /** Returns what a handler's result is sent as. A received reply, part or message is passed on as its payload. */
+  static unwrap(result: unknown): unknown {
+    return result instanceof LinkPayload ? result.toSendable() : result
+  }
+
   text(): string {
     return typeof this.#content === 'string' ? this.#content : decodePayload(this)
   }
@@ -44,6 +49,10 @@ export class LinkPayload implements Payload {
   /** Node.js would print `[Getter]`. */
   [Symbol.for('nodejs.util.inspect.custom')](): object {
     return { ...this }
+  }
+
+  protected toSendable(): Uint8Array | string | null {
+    return this.#content ?? this.payload
   }
 
   protected setPayload(content: Uint8Array | string, reads: PayloadReads | undefined): void {
