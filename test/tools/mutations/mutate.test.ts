@@ -1,13 +1,15 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, relative } from 'node:path'
 import { test } from 'node:test'
+import { checkout } from '../../support/checkout.ts'
 import { folderOf } from '../../support/local.ts'
 import { changedLines } from './changes.ts'
 import { mutantsOf } from './mutants.ts'
 import { runMutants } from './mutate.ts'
 import { nearestTests } from './nearest-tests.ts'
+import { attemptsOf, type Progress } from './progress.ts'
 import { readSource } from './replacement.ts'
 
 const fixture = (name: string): string => `test/tools/mutations/fixture/${name}.ts`
@@ -29,9 +31,38 @@ test('stops at the time limit, and reports what it has not tried', async () => {
   const files = [fixture('endless-test'), fixture('weak-tests')]
   const tests = files.map((file) => ({ file, sources }))
   const { fates, unfinished } = await runMutants(mutants, tests, AbortSignal.timeout(500))
-  assert.deepEqual(new Set(fates), new Set(['not tried']))
+  assert.deepEqual(new Set(fates), new Set(['undecided']))
   assert.deepEqual(unfinished, files)
 })
+
+test('calls a mutant undecided while one of its tests has not run, and continues with that test', async () => {
+  const tests = [fixture('weak-tests'), fixture('exact-test')].map((file) => ({ file, sources }))
+  const progress: Progress = {}
+  await runMutants(mutants, tests.slice(0, 1), new AbortController().signal, progress)
+  const stopped = await runMutants(mutants, tests, AbortSignal.abort(), progress)
+  assert.deepEqual(stopped.fates, ['caught', 'undecided', 'undecided'])
+  assert.deepEqual(stopped.unfinished, [fixture('exact-test')])
+
+  const stored = JSON.parse(JSON.stringify(progress))
+  const continued = await runMutants(mutants, tests, new AbortController().signal, stored)
+  assert.deepEqual(continued.fates, ['caught', 'not reached', 'caught'])
+  assert.deepEqual(continued.broken, [], 'the file with the failing test has not run again')
+})
+
+for (const edited of ['source.ts', 'test.ts'])
+  test(`forgets that a mutant was caught after an edit of its ${edited}`, (t) => {
+    const folder = folderOf(t)
+    const [source, file] = ['source.ts', 'test.ts'].map((name) => {
+      writeFileSync(join(folder, name), '')
+      return relative(checkout, join(folder, name))
+    })
+    const progress: Progress = {}
+    const attempt = () => attemptsOf(progress, [file], [{ ...mutants[0], source }])[0][0]
+    attempt().caught = 'caught'
+    assert.equal(attempt().caught, 'caught')
+    writeFileSync(join(folder, edited), 'edited')
+    assert.equal(attempt().caught, undefined)
+  })
 
 test('finds committed, uncommitted and untracked lines, but no moved or deleted ones', (t) => {
   const cwd = folderOf(t)

@@ -1,14 +1,15 @@
 /** Switches on one mutant at a time, and finds those with which no test fails. */
 import { instrument, type Mutant } from './mutants.ts'
 import type { TestFile } from './nearest-tests.ts'
+import { type Attempt, attemptsOf, type Progress } from './progress.ts'
 import { replacement } from './replacement.ts'
 import { type TestId, TestThread, TIMEOUT } from './test-thread.ts'
 
 /**
- * `survived`: the mutant changed a value in a test that still passed. `not reached`: it changes no value
- * in any of its tests. `not tried`: the run stopped before a test had run with it.
+ * `survived`: all of its tests pass, although the mutant changes a value in some. `not reached`: it changes
+ * no value in any of its tests. `undecided`: no test has caught it yet, but some have not run.
  */
-export type Fate = 'caught' | 'caught by a timeout' | 'survived' | 'not reached' | 'not tried'
+export type Fate = 'caught' | 'caught by a timeout' | 'survived' | 'not reached' | 'undecided'
 
 export interface Result {
   /** In the order of the mutants. */
@@ -49,50 +50,83 @@ async function runBaseline(thread: TestThread, file: string, broken: string[]): 
   return baselines.sort((a, b) => a.ms - b.ms)
 }
 
-async function fateIn(thread: TestThread, { test, ms }: Baseline, mutant: number): Promise<Fate> {
+/** Resolves to undefined if the test passes with the mutant. */
+async function tryMutant(
+  thread: TestThread,
+  { test, ms }: Baseline,
+  mutant: number,
+): Promise<Attempt['caught']> {
   const limitMs = ms * TIMEOUT_FACTOR + TIMEOUT_MARGIN_MS
   const first = (await thread.run(test, mutant, limitMs)).failure
-  if (first === undefined) return 'survived'
+  if (first === undefined) return undefined
   if (first !== TIMEOUT && (await thread.run(test)).failure === undefined) return 'caught'
   // The test was slow, or now fails without the mutant too: an earlier run may have left state behind.
   await thread.stop()
   const { failure } = await thread.run(test, mutant, limitMs * CONFIRMATION_FACTOR)
   await thread.stop()
-  if (failure === undefined) return 'survived'
+  if (failure === undefined) return undefined
   return failure === TIMEOUT ? 'caught by a timeout' : 'caught'
 }
 
-async function runFile(thread: TestThread, file: string, { fates, broken }: Result): Promise<void> {
-  // With any other mutant, this test takes the same path as without it.
+/** Continues the attempts, which are given by the indexes of their mutants. */
+async function runFile(
+  thread: TestThread,
+  file: string,
+  attempts: ReadonlyMap<number, Attempt>,
+  broken: string[],
+): Promise<void> {
   for (const baseline of await runBaseline(thread, file, broken))
-    for (const mutant of baseline.affected)
-      if (!isCaught(fates[mutant])) fates[mutant] = await fateIn(thread, baseline, mutant)
+    for (const [mutant, attempt] of attempts) {
+      // An unaffected test takes the same path with this mutant as without it.
+      if (!baseline.affected.has(mutant)) continue
+      if (attempt.caught || attempt.survivedTests.includes(baseline.test.index)) continue
+      const caught = await tryMutant(thread, baseline, mutant)
+      if (caught === undefined) attempt.survivedTests.push(baseline.test.index)
+      else attempt.caught = caught
+    }
+  for (const attempt of attempts.values()) attempt.isComplete = true
 }
 
-/** Each file runs for the mutants that the files before it have not caught, until `signal` aborts. */
+/** `attempts` are those of this mutant, in the order of `tests`. */
+function fateOf({ source }: Mutant, tests: readonly TestFile[], attempts: readonly Attempt[]): Fate {
+  for (const { caught } of attempts) if (caught !== undefined) return caught
+  if (tests.some(({ sources }, index) => sources.includes(source) && !attempts[index].isComplete))
+    return 'undecided'
+  return attempts.some(({ survivedTests }) => survivedTests.length > 0) ? 'survived' : 'not reached'
+}
+
+/**
+ * Each file runs for the mutants that the files before it have not caught, until `signal` aborts.
+ * The run adds to `progress`, and repeats nothing that is recorded there.
+ */
 export async function runMutants(
   mutants: readonly Mutant[],
   tests: readonly TestFile[],
   signal: AbortSignal,
+  progress: Progress = {},
 ): Promise<Result> {
-  const result: Result = { fates: mutants.map(() => 'not tried'), unfinished: [], broken: [] }
-  const { fates } = result
+  const files = tests.map(({ file }) => file)
+  const attempts = attemptsOf(progress, files, mutants)
+  const attemptsByMutant = mutants.map((_, index) => attempts.map((ofFile) => ofFile[index]))
+  const currentFates = () => mutants.map((mutant, index) => fateOf(mutant, tests, attemptsByMutant[index]))
+  const unfinished: string[] = []
+  const broken: string[] = []
   const modules = [...instrument(mutants)].map(([source, text]) => replacement(source, text))
   const thread = new TestThread(modules, mutants.length, signal)
-  const unfinishedSources = new Set<string>()
   try {
-    for (const { file, sources } of tests) {
-      if (mutants.every(({ source }, index) => isCaught(fates[index]) || !sources.includes(source))) continue
-      await runFile(thread, file, result).catch((error: unknown) => {
+    for (const [index, { file, sources }] of tests.entries()) {
+      const fates = currentFates()
+      const open = [...attempts[index].entries()].filter(
+        ([mutant, { isComplete }]) => !isComplete && !isCaught(fates[mutant]),
+      )
+      if (!open.some(([mutant]) => sources.includes(mutants[mutant].source))) continue
+      await runFile(thread, file, new Map(open), broken).catch((error: unknown) => {
         if (!signal.aborted) throw error
-        result.unfinished.push(file)
-        for (const source of sources) unfinishedSources.add(source)
+        unfinished.push(file)
       })
     }
   } finally {
     await thread.stop()
   }
-  for (const [index, { source }] of mutants.entries())
-    if (fates[index] === 'not tried' && !unfinishedSources.has(source)) fates[index] = 'not reached'
-  return result
+  return { fates: currentFates(), unfinished, broken }
 }

@@ -1,6 +1,7 @@
 /** `npm run mutate`: plants small bugs in the changed lines, and prints those that no test catches. */
-import { readdirSync } from 'node:fs'
-import { join, sep } from 'node:path'
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { dirname, join, sep } from 'node:path'
+import { cacheDirectory } from '../../support/cache.ts'
 import { checkout } from '../../support/checkout.ts'
 import { Usage, wholeNumber } from '../../support/usage.ts'
 import { isForRelease, usesVirtualTime } from '../runner/stages.ts'
@@ -8,6 +9,7 @@ import { changedLines } from './changes.ts'
 import { type Mutant, mutantsOf } from './mutants.ts'
 import { type Fate, isCaught, type Result, runMutants } from './mutate.ts'
 import { nearestTests } from './nearest-tests.ts'
+import type { Progress } from './progress.ts'
 import { readSource } from './replacement.ts'
 
 /** These tests read the source, or run it in further threads and processes, which have no mutants. */
@@ -16,6 +18,7 @@ const BLIND_TESTS =
 const IMPORT_LINE = /^(import|\}) .*'$/
 const MAX_LISTED_FILES = 5
 const MAX_LINE_CHARS = 240
+const PROGRESS_FILE = join(cacheDirectory('mutants'), `${encodeURIComponent(checkout)}.json`)
 
 const usage = new Usage(`Usage: npm run mutate -- [FLAGS] [PART...]
 
@@ -23,7 +26,8 @@ Plants one small bug at a time in the changed lines of src/ and workers/, and ru
 simulator tests. Parts select the source files whose paths contain one.
 
   --since COMMIT  mutates what differs from this commit, also if it is uncommitted (default: HEAD)
-  --seconds N     stops after this time, and reports what it has not tried (default: 120)
+  --seconds N     stops after this time. Mutants with remaining tests are then undecided (default: 120)
+  --continue      keeps the results of the last run, except those of edited source and test files
   --tests PART    runs the unit and simulator files with this part in their paths instead. Repeatable
   --list          prints the test files in their order, and runs none
 
@@ -32,6 +36,7 @@ const { values, positionals: parts } = usage.parse({
   options: {
     since: { type: 'string', default: 'HEAD' },
     seconds: { type: 'string', default: '120' },
+    continue: { type: 'boolean' },
     tests: { type: 'string', multiple: true },
     list: { type: 'boolean' },
   },
@@ -65,26 +70,19 @@ function hasChangedBeyondImports(file: string): boolean {
   return changes.get(file)?.some((line) => !IMPORT_LINE.test(lines[line - 1])) ?? false
 }
 
-function printUntried(mutants: readonly Mutant[]): void {
-  for (const file of new Set(mutants.map(({ source }) => source))) {
-    const lines = new Set(mutants.filter(({ source }) => source === file).map(({ line }) => line))
-    console.log(`${file} not tried  in the lines ${[...lines].join(', ')}`)
-  }
-}
-
 function printReport(mutants: readonly Mutant[], { fates, unfinished, broken }: Result): void {
   const print = (text: string): void => console.log(text.split('\n')[0].slice(0, MAX_LINE_CHARS))
   const counts = [`${fates.filter(isCaught).length} of ${fates.length} caught`]
-  for (const fate of ['caught by a timeout', 'survived', 'not reached', 'not tried'] satisfies Fate[]) {
+  for (const fate of ['undecided', 'caught by a timeout', 'survived', 'not reached'] satisfies Fate[]) {
     const found = mutants.filter((_, index) => fates[index] === fate)
-    if (fate === 'not tried') printUntried(found)
-    else for (const { source, line, name } of found) print(`${source}:${line} ${fate}  ${name}`)
+    for (const { source, line, name } of found) print(`${source}:${line} ${fate}  ${name}`)
     if (!isCaught(fate)) counts.push(`${found.length} ${fate}`)
   }
   for (const test of broken) print(`Fails without a mutant: ${test}`)
   if (unfinished.length > 0) {
     print(`Stopped after ${values.seconds} s. ${unfinished.length} test files remain, beginning with:`)
     for (const file of unfinished.slice(0, MAX_LISTED_FILES)) print(`  ${file}`)
+    print('Repeat the command with --continue to decide the remaining mutants.')
   }
   print(counts.join(', '))
 }
@@ -103,7 +101,11 @@ console.log(`${mutants.length} mutants in ${sources.length} files, with up to ${
 if (values.list) {
   for (const { file } of tests) console.log(file)
 } else {
-  const result = await runMutants(mutants, tests, timeLimit)
+  const progress: Progress =
+    values.continue && existsSync(PROGRESS_FILE) ? JSON.parse(readFileSync(PROGRESS_FILE, 'utf8')) : {}
+  const result = await runMutants(mutants, tests, timeLimit, progress)
+  mkdirSync(dirname(PROGRESS_FILE), { recursive: true })
+  writeFileSync(PROGRESS_FILE, JSON.stringify(progress))
   printReport(mutants, result)
   if (!result.fates.every(isCaught)) process.exitCode = 1
 }
