@@ -8,7 +8,7 @@ import { eventually } from '../../support/eventually.ts'
 import { FakeDns } from '../../support/fake-dns.ts'
 import { addressOf } from '../../support/local.ts'
 import { startMember, tolerantMember } from '../../support/members.ts'
-import { PREVIOUS_RELEASE, releasedLibrary, withoutReleased } from '../../support/released.ts'
+import { releasedLibrary, withoutReleased } from '../../support/released.ts'
 
 async function doctor(cluster: Cluster): Promise<string> {
   const findings = await diagnose(cluster, Date.now)
@@ -53,10 +53,10 @@ test('names the member that advertises the address of an unreachable one', async
   await eventually('the finding', async () => finding.test(await doctor(seed)))
 })
 
-test('asks the previous release for its keys only when encryption is fully on', {
+test('asks a member of 1.0.0 for its keys only when encryption is fully on', {
   skip: withoutReleased,
 }, async (t) => {
-  const released: { Cluster: typeof Cluster } = await import(releasedLibrary(PREVIOUS_RELEASE))
+  const released: { Cluster: typeof Cluster } = await import(releasedLibrary('1.0.0'))
   const options = { encryptionKeys: [Buffer.alloc(32, 1)], verifyIncoming: false, verifyOutgoing: false }
   const old = await released.Cluster.create({
     nodeName: 'old',

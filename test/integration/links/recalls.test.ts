@@ -1,4 +1,4 @@
-/** What a drain gives back in a share, and beside the previous release. The simulator has neither. */
+/** What a drain gives back in a share, and beside earlier releases. The simulator has neither. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Cluster } from 'folkmoot'
@@ -12,17 +12,19 @@ const tags = { role: 'worker' }
 const ONE_THREAD = { threads: 'one' } as const
 const JOBS = ['0', '1', '2', '3', '4', '5']
 
-for (const [name, old] of [
-  ['a share', ''],
-  [`a caller of ${PREVIOUS_RELEASE}`, 'caller'],
-  [`an owner of ${PREVIOUS_RELEASE}`, 'owner'],
-])
+for (const [name, old, version] of [
+  ['a share', '', undefined],
+  ['a caller of 1.0.0', 'caller', '1.0.0'],
+  ['an owner of 1.0.0', 'owner', '1.0.0'],
+  [`a caller of ${PREVIOUS_RELEASE}`, 'caller', PREVIOUS_RELEASE],
+  [`an owner of ${PREVIOUS_RELEASE}`, 'owner', PREVIOUS_RELEASE],
+] as const)
   test(`each job runs once through a drain with ${name}`, {
     skip: old !== '' && withoutReleased,
   }, async (t) => {
     const shared = old === '' ? { nodeName: 'worker', share: folderOf(t, 'share-') } : {}
     const start = async (role: string, seed?: Cluster): Promise<Cluster> => {
-      const library = role === old ? await import(releasedLibrary(PREVIOUS_RELEASE)) : { Cluster }
+      const library = version && role === old ? await import(releasedLibrary(version)) : { Cluster }
       const worker = seed && { tags, seeds: [addressOf(seed)], ...shared }
       const cluster = await library.Cluster.create({
         ...LOAD_TOLERANT,
@@ -65,7 +67,8 @@ for (const [name, old] of [
     await eventually('the first job runs', () => started.length > 0)
     const until = async () => assert.equal(await ask('who').finally(release), 'next')
     assert.equal((await owner.drain({ until, deadline: 120_000 })).how, 'done')
-    assert.deepEqual(await servers, ['owner', ...Array(5).fill(old === '' ? 'next' : 'owner')])
+    // 1.0.0 has no recalls.
+    assert.deepEqual(await servers, ['owner', ...Array(5).fill(version === '1.0.0' ? 'owner' : 'next')])
     assert.deepEqual(started, JOBS)
   })
 
