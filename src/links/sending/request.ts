@@ -7,12 +7,13 @@ import { NEVER } from '../../util/time.ts'
 import { type Delivery, type LinkOutbox, Outgoing } from '../connection/outbox.ts'
 import type { LinkContext } from '../context.ts'
 import { signalDeadlines } from '../frames/deadline.ts'
+import type { FEATURE } from '../frames/hello.ts'
 import { LinkPayload } from '../frames/link-payload.ts'
 import { type Frame, MODE, NULL_RESPONSE, OVERHEAD_BYTES } from '../frames/protocol.ts'
 import type { Reply } from '../types.ts'
 import type { LateRequests } from './late-requests.ts'
 
-class ReceivedReply extends LinkPayload implements Reply {
+export class ReceivedReply extends LinkPayload implements Reply {
   declare readonly from: string
 
   constructor(from: string, { text, payload, reads }: Frame) {
@@ -25,6 +26,10 @@ class ReceivedReply extends LinkPayload implements Reply {
 class NullReply extends ReceivedReply {
   override json<Value = unknown>(): Value {
     return JSON.parse('null')
+  }
+
+  protected override toSendable(): null {
+    return null
   }
 }
 
@@ -48,6 +53,7 @@ export interface Carrier {
   /** `isAbandoned`: the request was settled without a word from its receiver. */
   onSettled(id: number, isAbandoned: boolean): void
   send(type: number, number: number, topic: string, payload: Uint8Array): void
+  supports(feature: keyof typeof FEATURE): boolean
 }
 
 /** A call that may send its request again. */
