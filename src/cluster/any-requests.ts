@@ -22,6 +22,11 @@ export interface RequestAnyOptions extends MemberFilter, Omit<RequestOptions, 'k
    */
   timeout?: number | undefined
   /**
+   * How long the job may wait for a free worker, in milliseconds. It then fails with `full` or
+   * `no-subscriber`, and has not run. By default, only `timeout` limits the wait.
+   */
+  maxWait?: number | undefined
+  /**
    * If this process drains and no ready worker matches, lets the draining workers take the job,
    * including this one.
    * @default false
@@ -29,7 +34,18 @@ export interface RequestAnyOptions extends MemberFilter, Omit<RequestOptions, 'k
   allowDraining?: boolean | undefined
 }
 
-const OPTIONS = ['tags', 'timeout', 'signal', 'stream', 'headers', 'allowDraining', 'name', 'status', 'ready']
+const OPTIONS = [
+  'tags',
+  'timeout',
+  'maxWait',
+  'signal',
+  'stream',
+  'headers',
+  'allowDraining',
+  'name',
+  'status',
+  'ready',
+]
 const NO_WORKER =
   'no worker subscribes to the topic. Check the topic and the filter, and that the workers are ready and reachable'
 

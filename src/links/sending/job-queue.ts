@@ -16,6 +16,7 @@ import type { LinkContext } from '../context.ts'
 import { FRAME, supportsLinks } from '../frames/protocol.ts'
 import { Shedding, type Timed } from '../shedding.ts'
 import type { Destination } from './destination.ts'
+import { FailingWorkers, type JudgedWorker, WorkerHealth } from './failing-workers.ts'
 import { type Job, JobList, type JobOwner, type JobWorker } from './job.ts'
 import type { OutboundLink } from './outbound-link.ts'
 import type { Peer } from './peer.ts'
@@ -23,8 +24,10 @@ import type { PlaceWaiter } from './place-waits.ts'
 
 /** The least busy worker is chosen among this many, so that the cost of a job does not grow with the cluster. */
 const MAX_COMPARED_WORKERS = 16
+/** An idle queue is kept while the last job of a worker has thrown, so that infrequent jobs avoid that worker too. */
+const KEPT_IDLE = { maxMs: 300_000, maxQueues: 256 } as const
 
-const ALL_BUSY = 'all workers were busy. Add workers, or raise their concurrency or the timeout'
+const ALL_BUSY = 'all workers were busy. Add workers, or raise their concurrency or'
 const NO_MEMORY =
   'all workers are busy, and the waiting jobs have used up their share of messagingMemoryLimit'
 
@@ -38,8 +41,21 @@ export interface WorkerQuery {
   explainNoWorker(): string
 }
 
-class Worker implements JobWorker, PlaceWaiter {
+/** The state of all queues of a topic. Each process counts as a worker. */
+export interface TopicJobs {
+  readonly waitingJobs: number
+  readonly oldestWaitMs: number
+  readonly usableWorkers: number
+  /** The member's name for each worker that keeps failing. */
+  readonly avoidedWorkers: readonly string[]
+  /** Whether the topics of some process have not arrived yet. */
+  readonly isConnecting: boolean
+}
+
+class Worker implements JobWorker, JudgedWorker, PlaceWaiter {
   readonly peer: Peer
+  readonly processId: number
+  readonly health = new WorkerHealth()
   pendingJobs = 0
   /** A process of Folkmoot 1.0 also announces the topics for which it only receives published messages. */
   lacksHandler = false
@@ -49,6 +65,7 @@ class Worker implements JobWorker, PlaceWaiter {
   constructor(queue: JobQueue, peer: Peer) {
     this.#queue = queue
     this.peer = peer
+    this.processId = peer.processId
   }
 
   get link(): OutboundLink | undefined {
@@ -69,10 +86,27 @@ class Worker implements JobWorker, PlaceWaiter {
 
   onNoHandler(): void {
     this.lacksHandler = this.link?.supports('jobs') === false
+    if (this.lacksHandler) this.#queue.updateFailing()
+  }
+
+  onSucceeded(): void {
+    this.#queue.failing.onSucceeded(this)
+  }
+
+  onThrew(error: string, isMidStream: boolean): void {
+    this.#queue.failing.onThrew(this, error, isMidStream)
+  }
+
+  warnOfFailures(): void {
+    this.#queue.warnOf(this)
+  }
+
+  updateWaiting(): void {
+    this.setWaiting(this.#queue.waiting.length > 0)
   }
 
   setWaiting(isWaiting: boolean): void {
-    const link = isWaiting && !this.lacksHandler ? this.link : undefined
+    const link = isWaiting && !this.lacksHandler && this.#queue.failing.admits(this) ? this.link : undefined
     if (link === this.#waitsAt) return
     this.#waitsAt?.places.delete(this.#queue.topic, this)
     this.#waitsAt = link
@@ -91,6 +125,7 @@ class Worker implements JobWorker, PlaceWaiter {
 export class JobQueue implements JobOwner {
   readonly topic: string
   readonly waiting = new JobList()
+  readonly failing = new FailingWorkers()
   readonly #context: LinkContext
   readonly #query: WorkerQuery
   readonly #destinationOf: (name: string) => Destination
@@ -102,6 +137,7 @@ export class JobQueue implements JobOwner {
   #turn: number
   #pendingJobs = 0
   #wasUsed = true
+  #usedAt = 0
   /** It is renewed whenever jobs begin to wait. */
   #shedding: Shedding
 
@@ -125,6 +161,22 @@ export class JobQueue implements JobOwner {
     return this.#workers.some(({ peer }) => !peer.isDraining)
   }
 
+  get workers(): Worker[] {
+    return this.#workers.filter(({ lacksHandler }) => !lacksHandler)
+  }
+
+  get isConnecting(): boolean {
+    return this.#unknownPeers > 0
+  }
+
+  get isIdle(): boolean {
+    return !this.#wasUsed && this.#pendingJobs + this.waiting.length === 0
+  }
+
+  get hasRecentFailures(): boolean {
+    return this.failing.hasFailures && this.#context.environment.now() - this.#usedAt < KEPT_IDLE.maxMs
+  }
+
   add(job: Job): void {
     const { length } = this.waiting
     this.#wasUsed = true
@@ -135,7 +187,8 @@ export class JobQueue implements JobOwner {
   }
 
   onReturned(job: Job): void {
-    if (!this.#offer(job)) this.#wait(job)
+    if (this.#context.environment.now() >= job.expiresAt) this.onExpired(job)
+    else if (!this.#offer(job)) this.#wait(job)
   }
 
   onExpired(job: Job): void {
@@ -169,7 +222,7 @@ export class JobQueue implements JobOwner {
     const count = Math.min(places, Math.max(1, share - worker.pendingJobs))
     const sent: Job[] = []
     for (let job = this.waiting.oldest; job !== undefined && sent.length < count; job = this.waiting.oldest) {
-      if (this.#shedding.isRisky(timesOf(job), now)) {
+      if (now >= job.expiresAt || this.#shedding.isRisky(timesOf(job), now)) {
         this.onExpired(job)
         continue
       }
@@ -177,9 +230,13 @@ export class JobQueue implements JobOwner {
       this.release(job)
       this.#send(job, worker)
       sent.push(job)
-      if (!worker.hasShortQueue) break
+      if (!worker.hasShortQueue || !this.failing.admits(worker)) break
     }
     return sent
+  }
+
+  warnOf({ peer, health }: Worker): void {
+    this.#context.environment.workerAvoided(this.topic, peer.name, health.lastError)
   }
 
   /** The members, their links or their topics have changed. */
@@ -188,13 +245,12 @@ export class JobQueue implements JobOwner {
     this.#isOutdated = true
   }
 
-  /** Returns false if the queue is no longer in use. */
-  tick(): boolean {
-    const isInUse = this.#wasUsed || this.#pendingJobs + this.waiting.length > 0
+  tick(): void {
+    if (!this.isIdle) this.#usedAt = this.#context.environment.now()
     // The links of workers must not be closed as idle, nor die unnoticed.
-    if (isInUse) for (const one of this.#destinations) if (one.member !== undefined) one.watch()
+    for (const one of this.#destinations) if (one.member !== undefined) one.watch()
     this.#wasUsed = false
-    return isInUse
+    this.failing.tick()
   }
 
   update(): void {
@@ -206,13 +262,21 @@ export class JobQueue implements JobOwner {
     const draining = peers.length + this.#unknownPeers === 0 ? this.#query.drainingMembers() : undefined
     if (draining !== undefined) peers = this.#watch([...new Set([...members, ...draining])])
     const former = new Map(this.#workers.map((worker) => [worker.peer, worker]))
-    this.#workers = peers.map((peer) => former.get(peer) ?? new Worker(this, peer))
-    for (const worker of this.#workers) {
-      former.delete(worker.peer)
+    this.#workers = peers.map((peer) => {
+      const worker = former.get(peer)
+      // A restarted worker does not inherit the failures of its predecessor.
+      if (worker?.processId !== peer.processId) return new Worker(this, peer)
+      former.delete(peer)
       worker.lacksHandler = false
-      worker.setWaiting(this.waiting.length > 0)
-    }
+      return worker
+    })
+    this.updateFailing()
     for (const worker of former.values()) worker.setWaiting(false)
+  }
+
+  /** Decides anew which workers are avoided, and asks the others for places if jobs wait. */
+  updateFailing(): void {
+    this.failing.setWorkers(this.workers)
   }
 
   /** Returns the processes of these members that are known to subscribe. */
@@ -236,7 +300,7 @@ export class JobQueue implements JobOwner {
       const worker = workers[index]
       if (best !== undefined && worker.pendingJobs >= best.pendingJobs) continue
       if (!worker.link?.places.takesOffer || !worker.hasShortQueue) continue
-      if (job.refusedBy?.includes(worker)) continue
+      if (job.refusedBy?.includes(worker) || !this.failing.admits(worker)) continue
       best = worker
       this.#turn = index + 1
     }
@@ -250,6 +314,8 @@ export class JobQueue implements JobOwner {
     job.call.member = peer.name
     worker.pendingJobs += 1
     this.#pendingJobs += 1
+    this.failing.onSent(worker, job.refusedBy !== undefined)
+    if (this.waiting.length > 0) this.failing.onWaiting()
     link?.places.onJob()
     peer.request(job)
     if (!link?.supports('jobs')) link?.send(FRAME.sync)
@@ -257,6 +323,8 @@ export class JobQueue implements JobOwner {
 
   #wait(job: Job): void {
     this.waiting.add(job)
+    this.failing.onWaiting()
+    this.#context.wakeAt(job.expiresAt)
     this.#context.memory.jobs.bytes += job.size
     if (this.waiting.length > 1) return
     this.#shedding = new Shedding(this.#context.environment.now(), this.#shedding)
@@ -264,7 +332,8 @@ export class JobQueue implements JobOwner {
   }
 
   #refuse(job: Job): void {
-    if (this.#workers.some(({ lacksHandler }) => !lacksHandler)) job.refuse('full', ALL_BUSY)
+    if (this.#workers.some(({ lacksHandler }) => !lacksHandler))
+      job.refuse('full', `${ALL_BUSY} ${job.expiresAt < job.deadline ? 'maxWait' : 'the timeout'}`)
     else job.refuse('no-subscriber', this.#query.explainNoWorker())
   }
 }
@@ -273,7 +342,32 @@ function timesOf({ startedAt, sentDeadline }: Job): Timed {
   return { arrivedAt: startedAt, deadline: sentDeadline }
 }
 
-/** The queues of a process. One that has had no job for a tick is freed. */
+function describeTopic(queues: Iterable<JobQueue>, now: number): TopicJobs {
+  const peers = new Set<Peer>()
+  const avoided = new Set<Peer>()
+  let waitingJobs = 0
+  let oldestAt = now
+  let isConnecting = false
+  for (const queue of queues) {
+    queue.update()
+    waitingJobs += queue.waiting.length
+    oldestAt = Math.min(oldestAt, queue.waiting.oldest?.startedAt ?? now)
+    isConnecting ||= queue.isConnecting
+    for (const worker of queue.workers) {
+      peers.add(worker.peer)
+      if (queue.failing.avoids(worker)) avoided.add(worker.peer)
+    }
+  }
+  return {
+    waitingJobs,
+    oldestWaitMs: now - oldestAt,
+    usableWorkers: peers.size - avoided.size,
+    avoidedWorkers: Array.from(avoided, ({ name }) => name),
+    isConnecting,
+  }
+}
+
+/** The queues of a process. One that has had no job for a tick is freed, except as in `KEPT_IDLE`. */
 export class JobQueues {
   readonly #context: LinkContext
   readonly #destinationOf: (name: string) => Destination
@@ -291,6 +385,13 @@ export class JobQueues {
 
   get waitingJobs(): number {
     return this.#all.reduce((sum, { waiting }) => sum + waiting.length, 0)
+  }
+
+  describe(): Map<string, TopicJobs> {
+    const now = this.#context.environment.now()
+    return new Map(
+      Array.from(this.#queues, ([topic, queues]) => [topic, describeTopic(queues.values(), now)]),
+    )
   }
 
   find(topic: string, key: string): JobQueue | undefined {
@@ -312,8 +413,12 @@ export class JobQueues {
   }
 
   tick(): void {
+    let keptQueues = 0
     for (const [topic, queues] of this.#queues) {
-      for (const [key, queue] of queues) if (!queue.tick()) queues.delete(key)
+      for (const [key, queue] of queues) {
+        if (!queue.isIdle || (queue.hasRecentFailures && ++keptQueues <= KEPT_IDLE.maxQueues)) queue.tick()
+        else queues.delete(key)
+      }
       if (queues.size === 0) this.#queues.delete(topic)
     }
   }

@@ -1,8 +1,10 @@
 /** A call of `requestAny()`: one request, which returns to its queue for as long as no handler has received it. */
 import { type RemoteError, RequestFailed, type RequestFailure } from '../../errors/links.ts'
 import type { IdMap } from '../../util/id-map.ts'
+import { NEVER } from '../../util/time.ts'
 import type { LinkContext } from '../context.ts'
-import { MODE } from '../frames/protocol.ts'
+import { type Frame, MODE } from '../frames/protocol.ts'
+import type { WorkerHealth } from './failing-workers.ts'
 import { Request, type RequestCall } from './request.ts'
 
 /** After so many refusals, a job is sent only to a worker that holds a place for it. */
@@ -11,9 +13,12 @@ const MAX_OFFERS = 4
 export interface JobWorker {
   /** The jobs that it was sent, and has not finished. */
   pendingJobs: number
+  readonly health: WorkerHealth
   /** It has refused a job with `no-subscriber`. */
   onNoHandler(): void
   onFinished(): void
+  onSucceeded(): void
+  onThrew(error: string, isMidStream: boolean): void
 }
 
 export interface JobOwner {
@@ -32,8 +37,10 @@ export class Job extends Request {
   /** Its neighbours while it waits. */
   older: Job | undefined
   newer: Job | undefined
+  maxWaitMs: number | undefined
   readonly #owner: JobOwner
   #overflows = 0
+  #hasCountedOutcome = false
 
   constructor(
     context: LinkContext,
@@ -53,6 +60,12 @@ export class Job extends Request {
     return (this.refusedBy?.length ?? 0) < (this.isLarge ? 1 : MAX_OFFERS)
   }
 
+  /** When it fails, unless it is settled before. A job that a worker has may be running, so `maxWait` spares it. */
+  get expiresAt(): number {
+    if (this.worker !== undefined) return this.deadline
+    return Math.min(this.deadline, this.startedAt + (this.maxWaitMs ?? NEVER))
+  }
+
   override get mode(): number {
     return super.mode | MODE.job
   }
@@ -67,7 +80,13 @@ export class Job extends Request {
 
   override onStreaming(): void {
     super.dropFrame()
+    if (!this.worker?.health.failsMidStream) this.#countSuccess()
     if (!this.parts?.hasTimeout) this.#owner.onResponded(this)
+  }
+
+  override respond(frame: Frame): void {
+    this.#countSuccess()
+    super.respond(frame)
   }
 
   override fail(reason: RequestFailure, cause?: string): void {
@@ -77,6 +96,10 @@ export class Job extends Request {
   }
 
   override failRemotely(reason: RequestFailure, mayHaveRun: boolean, cause?: RemoteError): void {
+    if (reason === 'threw') {
+      this.#hasCountedOutcome = true
+      this.worker?.onThrew(cause?.message ?? '', this.parts?.hasStarted === true)
+    }
     if (mayHaveRun || !this.#return(reason)) super.failRemotely(reason, mayHaveRun, cause)
   }
 
@@ -95,10 +118,17 @@ export class Job extends Request {
 
   protected override settle(isAbandoned: boolean): boolean {
     if (!super.settle(isAbandoned)) return false
+    // Some callers end every stream themselves.
+    if (this.parts?.hasStarted) this.#countSuccess()
     if (!isAbandoned) this.worker?.onFinished()
     if (!isAbandoned && this.parts?.hasTimeout !== false) this.#owner.onResponded(this)
     this.#owner.release(this)
     return true
+  }
+
+  #countSuccess(): void {
+    if (!this.#hasCountedOutcome) this.worker?.onSucceeded()
+    this.#hasCountedOutcome = true
   }
 
   /** Returns false if the job must fail instead. */

@@ -1,0 +1,117 @@
+/**
+ * Outlier detection for one job queue. A worker whose handler throws at once always has a free place,
+ * so it would otherwise get most of the jobs.
+ *
+ * A worker is failing after several jobs in a row have thrown, and until one succeeds. Unless all workers
+ * are failing, the queue avoids it: the worker gets only a single job now and then, which shows whether
+ * it has recovered.
+ */
+
+/** Multiplied by the jobs that a success usually takes, since invalid jobs make healthy workers throw too. */
+const MAX_FAILURES_IN_ROW = 5
+const AVERAGED_SUCCESSES = 16
+/** After a failure, an avoided worker is skipped for this many jobs for each worker of the queue. */
+const SKIPPED_JOBS_PER_WORKER = 4
+/** Long jobs may hold all other workers, so an avoided one also gets a job when none has found a place for 10 s. */
+const MAX_STILL_TICKS = 20
+
+/** How the last jobs of a worker have ended. */
+export class WorkerHealth {
+  failuresInRow = 0
+  lastError = ''
+  /** Whether the last failure came after the first part of a stream. A first part then proves nothing. */
+  failsMidStream = false
+  isFailing = false
+  isReported = false
+  jobsToSkip = 0
+  /** Whether the queue has stood still since the worker's last job. */
+  isJobDue = false
+}
+
+export interface JudgedWorker {
+  readonly health: WorkerHealth
+  readonly pendingJobs: number
+  /** The result of `admits()` may have changed. */
+  updateWaiting(): void
+  warnOfFailures(): void
+}
+
+export class FailingWorkers {
+  #workers: readonly JudgedWorker[] = []
+  #avoided: readonly JudgedWorker[] = []
+  #successes = 0
+  /** The moving average of the jobs that a worker has failed before a success. */
+  #usualFailures = 0
+  /** Undefined unless a job has had to wait since the last one was sent. */
+  #stillTicks: number | undefined
+
+  get hasFailures(): boolean {
+    return this.#workers.some(({ health }) => health.failuresInRow > 0)
+  }
+
+  avoids({ health }: JudgedWorker): boolean {
+    return health.isFailing && this.#avoided.length > 0
+  }
+
+  /** Whether the worker may get a job now. */
+  admits(worker: JudgedWorker): boolean {
+    const { health, pendingJobs } = worker
+    return !this.avoids(worker) || health.isJobDue || (pendingJobs === 0 && health.jobsToSkip <= 0)
+  }
+
+  setWorkers(workers: readonly JudgedWorker[]): void {
+    this.#workers = workers
+    this.#selectAvoided()
+  }
+
+  onWaiting(): void {
+    this.#stillTicks ??= 0
+  }
+
+  /** `isRepeated`: another worker has refused the job. */
+  onSent({ health }: JudgedWorker, isRepeated: boolean): void {
+    this.#stillTicks = undefined
+    health.isJobDue = false
+    for (const worker of this.#avoided) {
+      if (!isRepeated) worker.health.jobsToSkip -= 1
+      worker.updateWaiting()
+    }
+  }
+
+  onThrew({ health }: JudgedWorker, error: string, isMidStream: boolean): void {
+    health.lastError = error
+    health.failsMidStream = isMidStream
+    health.jobsToSkip = SKIPPED_JOBS_PER_WORKER * this.#workers.length
+    if (health.isFailing) return
+    health.failuresInRow += 1
+    health.isFailing = health.failuresInRow >= Math.round(MAX_FAILURES_IN_ROW * (1 + this.#usualFailures))
+    if (health.isFailing) this.#selectAvoided()
+  }
+
+  onSucceeded({ health }: JudgedWorker): void {
+    this.#successes = Math.min(AVERAGED_SUCCESSES, this.#successes + 1)
+    this.#usualFailures += (health.failuresInRow - this.#usualFailures) / this.#successes
+    health.failuresInRow = 0
+    if (!health.isFailing) return
+    health.isFailing = health.isReported = false
+    this.#selectAvoided()
+  }
+
+  tick(): void {
+    if (this.#stillTicks === undefined || ++this.#stillTicks < MAX_STILL_TICKS) return
+    for (const worker of this.#avoided) {
+      worker.health.isJobDue = true
+      worker.updateWaiting()
+    }
+  }
+
+  #selectAvoided(): void {
+    const failing = this.#workers.filter(({ health }) => health.isFailing)
+    this.#avoided = failing.length < this.#workers.length ? failing : []
+    for (const worker of this.#workers) worker.updateWaiting()
+    for (const worker of this.#avoided) {
+      if (!worker.health.isReported) worker.warnOfFailures()
+      worker.health.isReported = true
+    }
+  }
+}
