@@ -18,6 +18,8 @@ export interface Capacity {
   roomOf(topic: string): number
   /** How many more calls of this caller can run, by the limits for one sender. */
   roomFor(caller: Caller, topic: string): number
+  /** The `CALLER_LIMIT` that leaves this caller no room, if any. */
+  limitOf(caller: Caller, topic: string): number | undefined
 }
 
 class TopicPlaces {
@@ -67,6 +69,7 @@ export class Places {
     if (isWaiting) state?.waiting.add(caller)
     else state?.waiting.delete(caller)
     this.grant(topic)
+    if (isWaiting) this.#reportLimit(caller, topic)
   }
 
   onClosed(caller: Caller): void {
@@ -102,11 +105,18 @@ export class Places {
       for (const [caller, hold] of state.holds)
         if (!caller.isReceivingLarge && --hold.ticksLeft <= 0) state.release(caller)
       this.grant(topic)
+      for (const caller of state.waiting) this.#reportLimit(caller, topic)
       if (state.waiting.size + state.holds.size + state.queuedJobs === 0) this.#topics.delete(topic)
       if (this.#capacity.isSubscribed(topic)) continue
       for (const caller of state.waiting) caller.send(FRAME.places, 0, topic)
       state.waiting.clear()
     }
+  }
+
+  /** The caller's error would otherwise advise a higher `concurrency`. */
+  #reportLimit(caller: Caller, topic: string): void {
+    const limit = this.#limited.has(topic) ? this.#capacity.limitOf(caller, topic) : undefined
+    if (limit !== undefined) caller.send(FRAME.limited, limit, topic)
   }
 
   /** Ordinary requests that wait do not count, since a steady supply of them would then starve the jobs. */

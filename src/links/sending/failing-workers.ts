@@ -82,15 +82,17 @@ export class FailingWorkers {
     health.lastError = error
     health.failsMidStream = isMidStream
     health.jobsToSkip = SKIPPED_JOBS_PER_WORKER * this.#workers.length
-    if (health.isFailing) return
     health.failuresInRow += 1
-    health.isFailing = health.failuresInRow >= Math.round(MAX_FAILURES_IN_ROW * (1 + this.#usualFailures))
-    if (health.isFailing) this.#selectAvoided()
+    if (health.isFailing || health.failuresInRow < this.#maxFailures) return
+    health.isFailing = true
+    this.#selectAvoided()
   }
 
   onSucceeded({ health }: JudgedWorker): void {
     this.#successes = Math.min(AVERAGED_SUCCESSES, this.#successes + 1)
-    this.#usualFailures += (health.failuresInRow - this.#usualFailures) / this.#successes
+    // The end of a long outage must not hide the next one.
+    const failures = Math.min(health.failuresInRow, this.#maxFailures)
+    this.#usualFailures += (failures - this.#usualFailures) / this.#successes
     health.failuresInRow = 0
     if (!health.isFailing) return
     health.isFailing = health.isReported = false
@@ -103,6 +105,10 @@ export class FailingWorkers {
       worker.health.isJobDue = true
       worker.updateWaiting()
     }
+  }
+
+  get #maxFailures(): number {
+    return Math.round(MAX_FAILURES_IN_ROW * (1 + this.#usualFailures))
   }
 
   #selectAvoided(): void {

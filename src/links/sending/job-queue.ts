@@ -5,15 +5,18 @@
  *     <-- failure `busy`                 and after a refusal to the next one
  *     --> want 1                         when a job has to wait: to all workers
  *     <-- places n                       from each worker that has or gets free places
+ *     <-- limited                        instead, from a worker at one of its limits for a caller
  *     --> request, ..., want 1 or 0      the oldest jobs, and whether more are waiting
  *
  * A worker that has not confirmed its last job is offered no other. So a burst waits for places instead
  * of being refused, and a worker that has stopped responding holds up only one job.
  */
 import type { Member } from '../../mail/member.ts'
+import { printable } from '../../util/printable.ts'
 import { HIGH_WATER_BYTES } from '../connection/outbox.ts'
 import type { LinkContext } from '../context.ts'
-import { FRAME, supportsLinks } from '../frames/protocol.ts'
+import { explainLimit } from '../frames/caller-limits.ts'
+import { FRAME, supportsLinks, TICK_INTERVAL_MS } from '../frames/protocol.ts'
 import { Shedding, type Timed } from '../shedding.ts'
 import type { Destination } from './destination.ts'
 import { FailingWorkers, type JudgedWorker, WorkerHealth } from './failing-workers.ts'
@@ -24,10 +27,9 @@ import type { PlaceWaiter } from './place-waits.ts'
 
 /** The least busy worker is chosen among this many, so that the cost of a job does not grow with the cluster. */
 const MAX_COMPARED_WORKERS = 16
-/** An idle queue is kept while the last job of a worker has thrown, so that infrequent jobs avoid that worker too. */
-const KEPT_IDLE = { maxMs: 300_000, maxQueues: 256 } as const
+/** A worker repeats its `limited` frame in each tick. */
+const LIMIT_VALID_MS = 3 * TICK_INTERVAL_MS
 
-const ALL_BUSY = 'all workers were busy. Add workers, or raise their concurrency or'
 const NO_MEMORY =
   'all workers are busy, and the waiting jobs have used up their share of messagingMemoryLimit'
 
@@ -41,17 +43,6 @@ export interface WorkerQuery {
   explainNoWorker(): string
 }
 
-/** The state of all queues of a topic. Each process counts as a worker. */
-export interface TopicJobs {
-  readonly waitingJobs: number
-  readonly oldestWaitMs: number
-  readonly usableWorkers: number
-  /** The member's name for each worker that keeps failing. */
-  readonly avoidedWorkers: readonly string[]
-  /** Whether the topics of some process have not arrived yet. */
-  readonly isConnecting: boolean
-}
-
 class Worker implements JobWorker, JudgedWorker, PlaceWaiter {
   readonly peer: Peer
   readonly processId: number
@@ -59,6 +50,9 @@ class Worker implements JobWorker, JudgedWorker, PlaceWaiter {
   pendingJobs = 0
   /** A process of Folkmoot 1.0 also announces the topics for which it only receives published messages. */
   lacksHandler = false
+  /** The last `CALLER_LIMIT` that has kept its free places from this process. */
+  limit = 0
+  limitedUntil = 0
   readonly #queue: JobQueue
   #waitsAt: OutboundLink | undefined
 
@@ -70,6 +64,14 @@ class Worker implements JobWorker, JudgedWorker, PlaceWaiter {
 
   get link(): OutboundLink | undefined {
     return this.peer.state === 'open' ? this.peer.link : undefined
+  }
+
+  get quotedName(): string {
+    return printable(JSON.stringify(this.peer.name))
+  }
+
+  get isHung(): boolean {
+    return this.link?.hungTopics.has(this.#queue.topic) === true
   }
 
   get hasShortQueue(): boolean {
@@ -113,6 +115,11 @@ class Worker implements JobWorker, JudgedWorker, PlaceWaiter {
     link?.places.add(this.#queue.topic, this)
   }
 
+  onLimited(limit: number, now: number): void {
+    this.limit = limit
+    this.limitedUntil = now + LIMIT_VALID_MS
+  }
+
   onPlaces(count: number): Job[] {
     const link = this.#waitsAt
     this.#queue.update()
@@ -126,6 +133,8 @@ export class JobQueue implements JobOwner {
   readonly topic: string
   readonly waiting = new JobList()
   readonly failing = new FailingWorkers()
+  /** The time of the last tick at which it was not idle. */
+  usedAt = 0
   readonly #context: LinkContext
   readonly #query: WorkerQuery
   readonly #destinationOf: (name: string) => Destination
@@ -137,7 +146,6 @@ export class JobQueue implements JobOwner {
   #turn: number
   #pendingJobs = 0
   #wasUsed = true
-  #usedAt = 0
   /** It is renewed whenever jobs begin to wait. */
   #shedding: Shedding
 
@@ -173,16 +181,12 @@ export class JobQueue implements JobOwner {
     return !this.#wasUsed && this.#pendingJobs + this.waiting.length === 0
   }
 
-  get hasRecentFailures(): boolean {
-    return this.failing.hasFailures && this.#context.environment.now() - this.#usedAt < KEPT_IDLE.maxMs
-  }
-
   add(job: Job): void {
     const { length } = this.waiting
     this.#wasUsed = true
     if (this.#offer(job)) return
-    if (this.#context.memory.jobs.isFull) job.refuse('full', NO_MEMORY)
-    else if (length > 0 && !this.#shedding.admits(timesOf(job), length)) this.#refuse(job)
+    if (this.#context.memory.jobs.isFull) this.#refuse(job, 'full', NO_MEMORY)
+    else if (length > 0 && !this.#shedding.admits(timesOf(job), length)) this.#refuseLate(job)
     else this.#wait(job)
   }
 
@@ -193,7 +197,7 @@ export class JobQueue implements JobOwner {
 
   onExpired(job: Job): void {
     this.#shedding.onMissed(this.#context.environment.now())
-    if (job.worker === undefined) this.#refuse(job)
+    if (job.worker === undefined) this.#refuseLate(job)
   }
 
   onResponded({ sentAt }: Job): void {
@@ -246,7 +250,7 @@ export class JobQueue implements JobOwner {
   }
 
   tick(): void {
-    if (!this.isIdle) this.#usedAt = this.#context.environment.now()
+    if (!this.isIdle) this.usedAt = this.#context.environment.now()
     // The links of workers must not be closed as idle, nor die unnoticed.
     for (const one of this.#destinations) if (one.member !== undefined) one.watch()
     this.#wasUsed = false
@@ -331,99 +335,33 @@ export class JobQueue implements JobOwner {
     for (const worker of this.#workers) worker.setWaiting(true)
   }
 
-  #refuse(job: Job): void {
-    if (this.#workers.some(({ lacksHandler }) => !lacksHandler))
-      job.refuse('full', `${ALL_BUSY} ${job.expiresAt < job.deadline ? 'maxWait' : 'the timeout'}`)
-    else job.refuse('no-subscriber', this.#query.explainNoWorker())
+  #refuseLate(job: Job): void {
+    const hasWorker = this.#workers.some(({ lacksHandler }) => !lacksHandler)
+    if (hasWorker) this.#refuse(job, 'full', this.#explainFull(job))
+    else this.#refuse(job, 'no-subscriber', this.#query.explainNoWorker())
+  }
+
+  #explainFull(job: Job): string {
+    const hung = this.#workers.find(({ isHung }) => isHung)
+    if (hung !== undefined)
+      return `all workers were busy, and handlers hang on ${hung.quotedName}. Restart that worker, and make its handler stop when message.signal aborts`
+    const avoided = this.#workers.find((worker) => this.failing.avoids(worker))
+    if (avoided !== undefined)
+      return `worker ${avoided.quotedName} keeps failing, and the healthy workers were busy. Repair it, or add workers`
+    const now = this.#context.environment.now()
+    const limited = this.#workers.find(({ limitedUntil }) => now < limitedUntil)
+    if (limited !== undefined)
+      return `worker ${limited.quotedName} is below its concurrency, but ${explainLimit(limited.limit)}`
+    const option = job.expiresAt < job.deadline ? 'maxWait' : 'the timeout'
+    return `all workers were busy. Add workers, or raise their concurrency or ${option}`
+  }
+
+  #refuse(job: Job, reason: 'full' | 'no-subscriber', detail: string): void {
+    this.#context.jobRefused?.(this.topic, reason, detail)
+    job.refuse(reason, detail)
   }
 }
 
 function timesOf({ startedAt, sentDeadline }: Job): Timed {
   return { arrivedAt: startedAt, deadline: sentDeadline }
-}
-
-function describeTopic(queues: Iterable<JobQueue>, now: number): TopicJobs {
-  const peers = new Set<Peer>()
-  const avoided = new Set<Peer>()
-  let waitingJobs = 0
-  let oldestAt = now
-  let isConnecting = false
-  for (const queue of queues) {
-    queue.update()
-    waitingJobs += queue.waiting.length
-    oldestAt = Math.min(oldestAt, queue.waiting.oldest?.startedAt ?? now)
-    isConnecting ||= queue.isConnecting
-    for (const worker of queue.workers) {
-      peers.add(worker.peer)
-      if (queue.failing.avoids(worker)) avoided.add(worker.peer)
-    }
-  }
-  return {
-    waitingJobs,
-    oldestWaitMs: now - oldestAt,
-    usableWorkers: peers.size - avoided.size,
-    avoidedWorkers: Array.from(avoided, ({ name }) => name),
-    isConnecting,
-  }
-}
-
-/** The queues of a process. One that has had no job for a tick is freed, except as in `KEPT_IDLE`. */
-export class JobQueues {
-  readonly #context: LinkContext
-  readonly #destinationOf: (name: string) => Destination
-  /** By topic, and then by the key of the filter. */
-  readonly #queues = new Map<string, Map<string, JobQueue>>()
-
-  constructor(context: LinkContext, destinationOf: (name: string) => Destination) {
-    this.#context = context
-    this.#destinationOf = destinationOf
-  }
-
-  get isActive(): boolean {
-    return this.#queues.size > 0
-  }
-
-  get waitingJobs(): number {
-    return this.#all.reduce((sum, { waiting }) => sum + waiting.length, 0)
-  }
-
-  describe(): Map<string, TopicJobs> {
-    const now = this.#context.environment.now()
-    return new Map(
-      Array.from(this.#queues, ([topic, queues]) => [topic, describeTopic(queues.values(), now)]),
-    )
-  }
-
-  find(topic: string, key: string): JobQueue | undefined {
-    return this.#queues.get(topic)?.get(key)
-  }
-
-  create(topic: string, key: string, query: WorkerQuery): JobQueue {
-    const queue = new JobQueue(this.#context, topic, query, this.#destinationOf)
-    this.#queues.set(topic, (this.#queues.get(topic) ?? new Map<string, JobQueue>()).set(key, queue))
-    this.#context.keepTicking()
-    return queue
-  }
-
-  /** Without a topic, the workers of any may have changed. */
-  onChange(topic?: string): void {
-    if (!this.isActive) return
-    for (const queue of topic === undefined ? this.#all : (this.#queues.get(topic)?.values() ?? []))
-      queue.onChange()
-  }
-
-  tick(): void {
-    let keptQueues = 0
-    for (const [topic, queues] of this.#queues) {
-      for (const [key, queue] of queues) {
-        if (!queue.isIdle || (queue.hasRecentFailures && ++keptQueues <= KEPT_IDLE.maxQueues)) queue.tick()
-        else queues.delete(key)
-      }
-      if (queues.size === 0) this.#queues.delete(topic)
-    }
-  }
-
-  get #all(): JobQueue[] {
-    return [...this.#queues.values()].flatMap((queues) => [...queues.values()])
-  }
 }

@@ -13,6 +13,7 @@ export interface PlaceWaiter {
   readonly waitsSince: number
   /** Sends up to `count` jobs, and returns them. */
   onPlaces(count: number): Outgoing[]
+  onLimited(limit: number, now: number): void
 }
 
 interface WorkerLink {
@@ -76,6 +77,11 @@ export class PlaceWaits {
     if (!this.#waiters.has(topic)) return
     if (this.#granted.size === 0) this.#context.environment.defer(this.#usePlaces)
     this.#granted.set(topic, count)
+  }
+
+  onLimited(topic: string, limit: number): void {
+    for (const waiter of this.#waiters.get(topic) ?? [])
+      waiter.onLimited(limit, this.#context.environment.now())
   }
 
   onCredit(): void {

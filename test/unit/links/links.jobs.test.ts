@@ -48,7 +48,7 @@ test('a caller at its own limit of running calls gets a place when one ends', as
   const { link, hold } = await accepted()
   const { finish } = hold('t')
   await link.send(JOBS, ...numbers(1_025).map((id) => `request t #${id}`), 'want t #1')
-  assert.equal(link.take(), 'failure busy #1024')
+  assert.equal(link.take(), 'failure busy #1024, limited t #1')
   await finish()
   assert.equal(link.take('places'), 'places t #1')
 })

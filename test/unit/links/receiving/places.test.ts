@@ -84,6 +84,7 @@ test('a caller gets no place until it has read its responses', async () => {
 test('a topic is forgotten after its last job', () => {
   const visited: string[] = []
   const places = new Places({
+    limitOf: () => undefined,
     isSubscribed: (topic) => visited.push(topic) > 0,
     roomOf: () => 1,
     roomFor: () => 1,

@@ -1,0 +1,122 @@
+/** The job queues of a process. One that has had no job for a tick is usually freed. */
+import type { LinkContext } from '../context.ts'
+import type { Destination } from './destination.ts'
+import { JobQueue, type WorkerQuery } from './job-queue.ts'
+import type { Peer } from './peer.ts'
+
+/** An idle queue is kept while the last job of a worker has thrown, so that infrequent jobs avoid that worker too. */
+const KEPT_IDLE = { maxMs: 300_000, maxQueues: 256 } as const
+
+export interface FailingWorker {
+  readonly name: string
+  /** The jobs in a row whose handlers have thrown. */
+  readonly failures: number
+  readonly lastError: string
+}
+
+/** The state of all queues of a topic. Each process counts as a worker. */
+export interface TopicJobs {
+  readonly waitingJobs: number
+  readonly oldestWaitMs: number
+  readonly usableWorkers: number
+  /** The member's name for each worker that gets few jobs because it keeps failing. */
+  readonly avoidedWorkers: readonly string[]
+  /** If all workers fail, none of them is avoided. */
+  readonly failingWorkers: readonly FailingWorker[]
+  readonly hungWorkers: readonly string[]
+  /** Whether the topics of some process have not arrived yet. */
+  readonly isConnecting: boolean
+}
+
+export class JobQueues {
+  readonly #context: LinkContext
+  readonly #destinationOf: (name: string) => Destination
+  /** By topic, and then by the key of the filter. */
+  readonly #queues = new Map<string, Map<string, JobQueue>>()
+
+  constructor(context: LinkContext, destinationOf: (name: string) => Destination) {
+    this.#context = context
+    this.#destinationOf = destinationOf
+  }
+
+  get isActive(): boolean {
+    return this.#queues.size > 0
+  }
+
+  get waitingJobs(): number {
+    return this.#all.reduce((sum, { waiting }) => sum + waiting.length, 0)
+  }
+
+  describe(): Map<string, TopicJobs> {
+    const now = this.#context.environment.now()
+    return new Map(
+      Array.from(this.#queues, ([topic, queues]) => [topic, describeTopic(queues.values(), now)]),
+    )
+  }
+
+  find(topic: string, key: string): JobQueue | undefined {
+    return this.#queues.get(topic)?.get(key)
+  }
+
+  create(topic: string, key: string, query: WorkerQuery): JobQueue {
+    const queue = new JobQueue(this.#context, topic, query, this.#destinationOf)
+    this.#queues.set(topic, (this.#queues.get(topic) ?? new Map<string, JobQueue>()).set(key, queue))
+    this.#context.keepTicking()
+    return queue
+  }
+
+  /** Without a topic, the workers of any may have changed. */
+  onChange(topic?: string): void {
+    if (!this.isActive) return
+    for (const queue of topic === undefined ? this.#all : (this.#queues.get(topic)?.values() ?? []))
+      queue.onChange()
+  }
+
+  tick(): void {
+    const now = this.#context.environment.now()
+    let keptQueues = 0
+    for (const [topic, queues] of this.#queues) {
+      for (const [key, queue] of queues) {
+        const hasRecentFailures = now - queue.usedAt < KEPT_IDLE.maxMs && queue.failing.hasFailures
+        if (!queue.isIdle || (hasRecentFailures && ++keptQueues <= KEPT_IDLE.maxQueues)) queue.tick()
+        else queues.delete(key)
+      }
+      if (queues.size === 0) this.#queues.delete(topic)
+    }
+  }
+
+  get #all(): JobQueue[] {
+    return [...this.#queues.values()].flatMap((queues) => [...queues.values()])
+  }
+}
+
+function describeTopic(queues: Iterable<JobQueue>, now: number): TopicJobs {
+  const [peers, avoided, hung] = [new Set<Peer>(), new Set<Peer>(), new Set<Peer>()]
+  const failing = new Map<Peer, FailingWorker>()
+  let waitingJobs = 0
+  let oldestAt = now
+  let isConnecting = false
+  for (const queue of queues) {
+    queue.update()
+    waitingJobs += queue.waiting.length
+    oldestAt = Math.min(oldestAt, queue.waiting.oldest?.startedAt ?? now)
+    isConnecting ||= queue.isConnecting
+    for (const worker of queue.workers) {
+      const { peer, health } = worker
+      peers.add(peer)
+      if (queue.failing.avoids(worker)) avoided.add(peer)
+      if (worker.isHung) hung.add(peer)
+      if (health.isFailing)
+        failing.set(peer, { name: peer.name, failures: health.failuresInRow, lastError: health.lastError })
+    }
+  }
+  return {
+    waitingJobs,
+    oldestWaitMs: now - oldestAt,
+    usableWorkers: peers.size - avoided.size,
+    avoidedWorkers: Array.from(avoided, ({ name }) => name),
+    failingWorkers: [...failing.values()],
+    hungWorkers: Array.from(hung, ({ name }) => name),
+    isConnecting,
+  }
+}
