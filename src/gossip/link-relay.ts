@@ -1,7 +1,10 @@
 /**
- * The links that other members have dialled. An accepted socket cannot move to another thread, so
- * gossip checks the opener, and then only passes bytes between the socket and the main thread of a
- * process. The protocol is in `src/links/`.
+ * The links that other members have dialled. Gossip checks the opener, and then only passes bytes
+ * between the socket and the main thread of a process. The protocol is in `src/links/`.
+ *
+ * The socket has to stay in this thread. Node.js 24.24 and 26.10 can transfer one, but only before its
+ * first read, and only the opener shows that a connection is a link. A port of the main thread cannot
+ * replace the relay either, since many deployments open only the member's port.
  */
 import type { TimedPart } from '../mail/actor.ts'
 import type { LinkOpener } from '../mail/commands.ts'
@@ -11,7 +14,12 @@ import { isEqual, textOf } from '../util/bytes.ts'
 import { NEVER } from '../util/time.ts'
 import { fingerprint } from '../wire/framing/keyring.ts'
 import { writeStream } from '../wire/framing/stream-writer.ts'
-import { readOffer, SOLE_PROCESS, writeGreeting } from '../wire/messages/link-opener.ts'
+import {
+  KEY_CHANGE_TIMEOUT_MS,
+  readOffer,
+  SOLE_PROCESS,
+  writeGreeting,
+} from '../wire/messages/link-opener.ts'
 import { writePing } from '../wire/messages/pings.ts'
 import type { GossipContext } from './context.ts'
 import type { GossipEnvironment } from './environment.ts'
@@ -22,8 +30,6 @@ import type { LinkRequest } from './streams/tcp-streams.ts'
 const MAX_LINKS = 16_384
 /** Bytes that a main thread has not read. The link that exceeds a limit is closed. */
 const MAX_UNREAD_BYTES = { link: MAX_UNREAD_LINK_BYTES, all: 256 * 2 ** 20 } as const
-/** How long a link still brings new messages and requests after its key was removed. */
-const KEY_CHANGE_TIMEOUT_MS = 30_000
 /** The time for links to close by themselves before a hand-over. */
 const HAND_OVER_TIMEOUT_MS = 1_000
 
@@ -102,7 +108,8 @@ export class LinkRelay implements TimedPart {
     const secret = key && offer.secret
     this.#links.set(stream, { slot, sender, passed: 0, read: 0, key, state: 'open', expiresAt: NEVER })
     this.#environment.keep?.(stream)
-    this.#send({ type: 'link-accepted', stream, source: textOf(source), sender, secret, greeting }, slot)
+    const terms = { secret, greeting, key: key && fingerprint(key) }
+    this.#send({ type: 'link-accepted', stream, source: textOf(source), sender, ...terms }, slot)
     return true
   }
 

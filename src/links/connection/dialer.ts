@@ -131,6 +131,7 @@ export class Dialer {
     const id = --this.#lastStream
     const wire = wireOf(streams, id, () => this.#open.delete(id))
     link.wire = wire
+    link.key = opener.key
     this.#open.set(id, { ...dial, wire, opener, secret, received: EMPTY, ticks: 0 })
     streams.dial(id, member.address, member.port)
   }

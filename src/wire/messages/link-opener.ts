@@ -19,6 +19,8 @@ export function advertisesLinks(min: number, max: number): boolean {
 
 /** The only process of a member that is not shared. */
 export const SOLE_PROCESS = 0
+/** How long a link still brings new messages and requests after the key of its opener was removed. */
+export const KEY_CHANGE_TIMEOUT_MS = 30_000
 
 const VERSION = 1
 const SECRET_START = 9

@@ -123,6 +123,7 @@ const toFacade = union<ForAttached>('type', {
     sender: uint32,
     secret: optional(where(bytes(MAX_SECRET_BYTES), ({ length }) => length === MAX_SECRET_BYTES)),
     greeting: bytes(MAX_GREETING_BYTES),
+    key: optional(name),
   },
   'link-data': { stream: count, bytes: data },
   'link-closed': { stream: count },
