@@ -156,7 +156,7 @@ export const SECTIONS: readonly Section[] = [
   {
     name: 'jobs',
     about: 'requestAny() and streams beside NATS and HTTPS',
-    minutes: 4,
+    minutes: 5,
     uses: ['NATS'],
     load: () => import('./sections/jobs.ts'),
   },

@@ -1,12 +1,14 @@
 /** The callers and workers of one system, each in a process, and its broker if it has one. */
 import { type ChildProcess, fork } from 'node:child_process'
-import { isBroker, startBroker } from '../../test/support/processes/brokers.ts'
+import { pathToFileURL } from 'node:url'
+import { startBroker } from '../../test/support/processes/brokers.ts'
 import { Calls, kill, killAtExit } from '../../test/support/processes/child-process.ts'
 import { cpuOf } from '../../test/support/processes/process-cost.ts'
+import { PREVIOUS_RELEASE, releasedFolder } from '../../test/support/released.ts'
 import { createCertificate } from '../../test/support/servers/certificates.ts'
 import type { Entrant } from '../schedule.ts'
 import type { JobFunctions } from './program.ts'
-import type { SystemName } from './systems.ts'
+import { brokerOf, type SystemName } from './systems.ts'
 
 export interface FleetSize {
   callers: number
@@ -30,8 +32,13 @@ export interface Cost {
 const cpuOfAll = (children: readonly ChildProcess[]) =>
   children.reduce((sum, { pid = 0 }) => sum + cpuOf(pid), 0)
 
-function forkPrograms(count: number): ChildProcess[] {
-  const options = { execArgv: [...process.execArgv, '--expose-gc'], serialization: 'advanced' as const }
+function forkPrograms(system: SystemName, count: number): ChildProcess[] {
+  const env = { ...process.env }
+  if (system === 'previous')
+    env.FOLKMOOT_LIBRARY = pathToFileURL(
+      `${env.BASELINE ?? releasedFolder(PREVIOUS_RELEASE)}/lib/index.js`,
+    ).href
+  const options = { env, execArgv: [...process.execArgv, '--expose-gc'], serialization: 'advanced' as const }
   const children = Array.from({ length: count }, () =>
     fork(new URL('./program.js', import.meta.url), options),
   )
@@ -46,8 +53,9 @@ async function startFleet(
   children: ChildProcess[],
 ): Promise<Fleet> {
   const { system, label } = entrant
-  const broker = isBroker(system) ? await startBroker(system) : undefined
-  const sides = [size.callers, size.workers].map(forkPrograms)
+  const brokerName = brokerOf(system)
+  const broker = brokerName && (await startBroker(brokerName))
+  const sides = [size.callers, size.workers].map((count) => forkPrograms(system, count))
   children.push(...sides.flat(), ...(broker ? [broker.child] : []))
   const [callers, workers] = sides.map((side) => side.map((child) => new Calls<JobFunctions>(child, label)))
   await Promise.all([...callers, ...workers].map(({ ready }) => ready))

@@ -5,7 +5,7 @@ import { closedLoop, during } from '../../test/support/overload/loops.ts'
 import { serveCalls } from '../../test/support/processes/child-process.ts'
 import { heldBytes } from '../../test/support/processes/process-cost.ts'
 import { ANY_STREAM, cluster, type RunJob, type Setup, SYSTEMS, type SystemName, WORKERS } from './systems.ts'
-import { type Arrival, type Job, sleep, TIMEOUT_MS } from './work.ts'
+import { type Arrival, breakWorker, type Job, OUTAGE, sleep, TIMEOUT_MS } from './work.ts'
 
 const TOKEN = { bytes: 20, pauseMs: 100 }
 const PAYLOAD = Buffer.alloc(200)
@@ -49,15 +49,20 @@ const functions = {
 
   runAtOnce: (job: Job, count: number) => Promise.all(Array.from({ length: count }, () => complete(job))),
 
-  /** Returns each job's wait for its first token. */
+  /** Returns each job's wait for its first token, or undefined if a broken worker has failed it. */
   runArrivals: (arrivals: readonly Arrival[]) =>
     Promise.all(
       arrivals.map(async ({ atMs, durationMs }) => {
         await sleep(atMs)
         const parts = Math.ceil(durationMs / TOKEN.pauseMs)
-        return complete({ parts, bytes: TOKEN.bytes, pauseMs: durationMs / parts })
+        return complete({ parts, bytes: TOKEN.bytes, pauseMs: durationMs / parts }).catch((error) => {
+          if (!String(error).includes(OUTAGE)) throw error
+          return undefined
+        })
       }),
     ),
+
+  breakWorker,
 
   serveShortJobs: (concurrency: number) =>
     cluster.subscribe('short', ({ payload }) => nextTurn(payload), { concurrency }).ready,

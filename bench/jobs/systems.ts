@@ -5,7 +5,7 @@ import type { NatsConnection } from '@nats-io/transport-node'
 import type { Cluster } from 'folkmoot'
 import { HOST } from '../../test/support/processes/brokers.ts'
 import { listen } from '../messaging/clients/client.ts'
-import { type Job, partsOf, TIMEOUT_MS } from './work.ts'
+import { type Job, OUTAGE, partsOf, TIMEOUT_MS } from './work.ts'
 
 export interface Setup {
   name: string
@@ -56,6 +56,10 @@ function folkmoot(request: (job: Job) => Promise<AsyncIterable<{ payload: Uint8A
 
 type NatsJob = Job & { replyTo: string }
 
+/** The reply subject that marks a message as an error. */
+const FAILED = 'failed'
+const REDELIVERY_MS = 500
+
 async function connectToNats({ brokerPort }: Setup): Promise<NatsConnection> {
   const { connect } = await import('@nats-io/transport-node')
   return connect({ servers: `${HOST}:${brokerPort}`, noAsyncTraces: true })
@@ -73,7 +77,8 @@ function natsCaller(connection: NatsConnection, name: string, send: (job: string
     const replyTo = `parts.${name}.${jobs++}`
     const parts = connection.subscribe(replyTo, { timeout: TIMEOUT_MS })
     await send(JSON.stringify({ ...job, replyTo }))
-    for await (const { data } of parts) {
+    for await (const { data, reply } of parts) {
+      if (reply === FAILED) throw new Error(OUTAGE)
       if (data.length === 0) break
       onBytes(data.length)
     }
@@ -108,7 +113,7 @@ const queueGroup: System = {
 }
 
 /** The job waits in the server's memory, and each free place pulls one. */
-const pullConsumer: System = {
+const pullConsumer = (onError: 'fail' | 'redeliver'): System => ({
   async serve(setup) {
     const { jetstreamManager } = await import('@nats-io/jetstream')
     const connection = await connectToNats(setup)
@@ -120,8 +125,17 @@ const pullConsumer: System = {
       for (;;) {
         const message = await consumer.next()
         if (message === null) continue
-        await publishParts(connection, message.json())
-        message.ack()
+        const job = message.json<NatsJob>()
+        try {
+          await publishParts(connection, job)
+          message.ack()
+        } catch {
+          if (onError === 'redeliver') message.nak(REDELIVERY_MS)
+          else {
+            connection.publish(job.replyTo, '', { reply: FAILED })
+            message.term()
+          }
+        }
       }
     }
     for (let place = 0; place < (setup.places ?? 1); place++) void work()
@@ -133,7 +147,7 @@ const pullConsumer: System = {
     const client = jetstream(connection)
     return natsCaller(connection, setup.name, (job) => client.publish('job', job))
   },
-}
+})
 
 /** One worker, with a kept-alive connection for each stream. The reader does not split the bytes into parts. */
 const https: System = {
@@ -156,11 +170,20 @@ const https: System = {
   },
 }
 
+const anyWorker = folkmoot((job) => cluster.requestAny('job', job, ANY_STREAM))
+
 export const SYSTEMS = {
-  Folkmoot: folkmoot((job) => cluster.requestAny('job', job, ANY_STREAM)),
+  Folkmoot: anyWorker,
+  previous: anyWorker,
   pick: folkmoot((job) => cluster.request(cluster.pick(WORKERS), 'job', job, STREAM)),
   NATS: queueGroup,
-  JetStream: pullConsumer,
+  JetStream: pullConsumer('fail'),
+  'JetStream-nak': pullConsumer('redeliver'),
   HTTPS: https,
 }
 export type SystemName = keyof typeof SYSTEMS
+
+export function brokerOf(system: SystemName): 'NATS' | 'JetStream' | undefined {
+  if (system === 'JetStream-nak') return 'JetStream'
+  return system === 'NATS' || system === 'JetStream' ? system : undefined
+}

@@ -29,7 +29,16 @@ export interface Demand {
 
 export const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))
 
+export const OUTAGE = 'the model server is down'
+let isBroken = false
+
+/** Makes each further job of this process throw at once. */
+export function breakWorker(): void {
+  isBroken = true
+}
+
 export async function* partsOf({ parts, bytes, pauseMs }: Job): AsyncGenerator<Buffer> {
+  if (isBroken) throw new Error(OUTAGE)
   const part = Buffer.alloc(bytes, 'x')
   const startedAt = performance.now()
   for (let sent = 1; sent <= parts; sent++) {

@@ -1,19 +1,22 @@
 /** `requestAny()` and streamed responses, beside `pick()`, NATS and HTTPS. */
-import { brokerVersion, isBroker } from '../../test/support/processes/brokers.ts'
+import { brokerVersion } from '../../test/support/processes/brokers.ts'
+import { PREVIOUS_RELEASE } from '../../test/support/released.ts'
 import type { Context, SectionResult, Table } from '../../test/support/report/report.ts'
 import { quantile, ratios, spreadOf, valuesOf } from '../../test/support/report/statistics.ts'
 import { checkNames } from '../../test/support/usage.ts'
 import { type Cost, type Fleet, withFleets } from '../jobs/fleet.ts'
 import { simulateJobs } from '../jobs/simulated.ts'
-import { SYSTEMS, type SystemName } from '../jobs/systems.ts'
-import { type Demand, drawArrivals, idealWaits, LOAD, sleep } from '../jobs/work.ts'
+import { brokerOf, SYSTEMS, type SystemName } from '../jobs/systems.ts'
+import { type Arrival, type Demand, drawArrivals, idealWaits, LOAD, sleep } from '../jobs/work.ts'
 import { type Entrant, entrantsOf, Schedule, samplesOf } from '../schedule.ts'
 
 const LABELS: Readonly<Record<SystemName, string>> = {
   Folkmoot: 'Folkmoot',
+  previous: 'previous',
   pick: 'request(pick())',
   NATS: 'NATS queue group',
   JetStream: 'JetStream pull consumer',
+  'JetStream-nak': 'JetStream with redelivery',
   HTTPS: 'HTTPS',
 }
 const IDEAL = 'ideal queue, computed'
@@ -38,10 +41,18 @@ const lengthOf = (full: number, { size }: Context) => (size === 'quick' ? Math.c
 const sum = (values: readonly number[]) => values.reduce((total, value) => total + value, 0)
 const cpuOfBoth = (cost: Cost) => cost.callerMicroseconds + cost.workerMicroseconds
 
-function chosen(names: readonly SystemName[], { systems, twice }: Context): Entrant<SystemName>[] {
-  const available = names.filter((name) => !isBroker(name) || brokerVersion(name) !== undefined)
+function chosen(
+  names: readonly SystemName[],
+  { systems, twice, withRelease }: Context,
+): Entrant<SystemName>[] {
+  const available = names.filter((name) => {
+    const broker = brokerOf(name)
+    return broker === undefined || brokerVersion(broker) !== undefined
+  })
   return entrantsOf(
-    available.filter((name) => systems?.includes(name) ?? true),
+    available.filter((name) =>
+      name === 'previous' ? withRelease || systems?.includes(name) : (systems?.includes(name) ?? true),
+    ),
     twice,
     (name) => LABELS[name],
   )
@@ -67,9 +78,14 @@ function waitCells(waits: readonly number[]): Record<string, number> {
   }
 }
 
-async function firstToken(context: Context): Promise<Table> {
-  const arrivals = drawArrivals(GATEWAYS, lengthOf(60_000, context), SEED)
-  const play = async ({ label, callers }: Fleet, position: number) => {
+/** Plays the arrivals in all systems at the same time, and returns the waits of the jobs that have succeeded. */
+function playArrivals(
+  entrants: readonly Entrant<SystemName>[],
+  arrivals: readonly Arrival[],
+  brokenWorkers: number,
+): Promise<{ label: string; waits: number[] }[]> {
+  const play = async ({ label, callers, workers }: Fleet, position: number) => {
+    for (const worker of workers.slice(0, brokenWorkers)) await worker.call('breakWorker')
     await sleep(position * STAGGER_MS)
     const waits = callers.map((one, i) =>
       one.call(
@@ -77,18 +93,39 @@ async function firstToken(context: Context): Promise<Table> {
         arrivals.filter(({ caller }) => caller === i),
       ),
     )
-    return { system: label, ...waitCells((await Promise.all(waits)).flat()) }
+    return { label, waits: (await Promise.all(waits)).flat().filter((ms) => ms !== undefined) }
   }
-  const entrants = chosen(['Folkmoot', 'pick', 'NATS', 'JetStream'], context)
-  const rows = await withFleets(entrants, GATEWAYS, async (fleets) => {
+  return withFleets(entrants, GATEWAYS, async (fleets) => {
     for (const caller of fleets.flatMap(({ callers }) => callers))
       await caller.call('runAtOnce', { parts: 3, bytes: 20, pauseMs: 1 }, 100)
     return Promise.all(fleets.map(play))
   })
+}
+
+async function firstToken(context: Context): Promise<Table> {
+  const arrivals = drawArrivals(GATEWAYS, lengthOf(60_000, context), SEED)
+  const entrants = chosen(['Folkmoot', 'previous', 'pick', 'NATS', 'JetStream'], context)
+  const played = await playArrivals(entrants, arrivals, 0)
+  const rows = played.map(({ label, waits }) => ({ system: label, ...waitCells(waits) }))
   return {
     title: `The wait for the first token at ${100 * LOAD}% load`,
     rows: [...rows, { system: IDEAL, ...waitCells(idealWaits(GATEWAYS, arrivals)) }],
     note: 'Two callers send jobs of 0.25 to 6 s to four workers with four places each. All systems get the same arrivals, and run at the same time. The ideal queue is central, first-in, first-out, and takes no time itself.',
+  }
+}
+
+async function brokenWorker(context: Context): Promise<Table> {
+  const arrivals = drawArrivals(GATEWAYS, lengthOf(60_000, context), SEED)
+  const entrants = chosen(['Folkmoot', 'previous', 'pick', 'JetStream', 'JetStream-nak'], context)
+  const played = await playArrivals(entrants, arrivals, 1)
+  return {
+    title: 'One broken worker of four',
+    rows: played.map(({ label, waits }) => ({
+      system: label,
+      'failed, %': 100 * (1 - waits.length / arrivals.length),
+      ...waitCells(waits),
+    })),
+    note: `Two callers send ${arrivals.length} jobs of 0.25 to 6 s, which would fill ${100 * LOAD}% of 16 places, but one of the four workers throws at once. The other columns count the jobs that succeed, and their wait for the first token. With redelivery, a failed job runs again after 0.5 s. The other systems run a job at most once.`,
   }
 }
 
@@ -106,7 +143,7 @@ async function shortJobs(context: Context): Promise<Table> {
       }
     }
     const measured = await withFleets(
-      chosen(['Folkmoot', 'pick'], context),
+      chosen(['Folkmoot', 'previous', 'pick'], context),
       { callers: 1, workers: 2 },
       async (fleets) => {
         for (const worker of fleets.flatMap(({ workers }) => workers))
@@ -139,7 +176,7 @@ async function streams(context: Context): Promise<Table> {
       return { cpu: cpuOfBoth(cost) / parts, rate: (parts * job.bytes) / cost.elapsedMs / 1_000 }
     }
     const measured = await withFleets(
-      chosen(['Folkmoot', 'HTTPS'], context),
+      chosen(['Folkmoot', 'previous', 'HTTPS'], context),
       { callers: 1, workers: 1 },
       (fleets) => inTurns(fleets, context, turn),
     )
@@ -223,14 +260,14 @@ async function simulated(context: Context): Promise<Table> {
   return { title: 'The wait for a place among many callers, simulated', rows, note }
 }
 
-const ROWS = { 'first-token': firstToken, short: shortJobs, streams, many, simulated }
+const ROWS = { 'first-token': firstToken, broken: brokenWorker, short: shortJobs, streams, many, simulated }
 
 export async function run(context: Context): Promise<SectionResult> {
   checkNames('--rows', context.rows, ROWS)
   checkNames('--systems', context.systems, SYSTEMS)
   const result: SectionResult = {
     title: 'Jobs and streams',
-    method: `Real processes on loopback. Folkmoot has encryption keys, and calls \`requestAny()\`. nats-server ${brokerVersion('NATS') ?? '(not installed)'} has no TLS, and keeps the JetStream work queue in memory. HTTPS is \`node:https\` with keep-alive.`,
+    method: `Real processes on loopback. Folkmoot has encryption keys, and calls \`requestAny()\`. nats-server ${brokerVersion('NATS') ?? '(not installed)'} has no TLS, and keeps the JetStream work queue in memory. HTTPS is \`node:https\` with keep-alive. \`previous\` is ${process.env.BASELINE ?? PREVIOUS_RELEASE}.`,
     tables: [],
     plots: [],
   }
