@@ -14,6 +14,7 @@ import type { HandledEvent, HandledMessage } from '../../src/cluster/event-types
 import { HandlersUnavailable, HandlerTimeout } from '../../src/errors/errors.ts'
 import { clearTimeout, setTimeout } from '../../src/system/timers.ts'
 import { nodeOptions } from './node-options.ts'
+import { checkingScript, SCRIPT_RUNNER } from './stream-check.ts'
 
 const IDLE_TIMEOUT_MS = 10_000
 /** What Node.js 20 gives a whole application on x64. Later versions reserve 512 MiB of address space. */
@@ -60,23 +61,25 @@ export function startHandlerThreads(
   })
   pool.on('error', failed)
   return {
-    run: (event, timeout) => runWithin(pool, module, exportName, event, timeout),
+    run: (event, timeout, wantsStream) =>
+      wantsStream
+        ? runWithin(pool, SCRIPT_RUNNER, checkingScript(module, exportName, event), timeout)
+        : runWithin(pool, { filename: module, name: exportName }, event, timeout),
     close: () => pool.destroy(),
   }
 }
 
 async function runWithin(
   pool: Piscina,
-  module: string,
-  exportName: string,
-  event: HandledEvent | HandledMessage,
+  target: { filename: string; name: string },
+  task: HandledEvent | HandledMessage | string,
   timeout: number,
 ): Promise<unknown> {
   const overdue = new AbortController()
   // An abort terminates the call's thread, even in an endless loop.
   const timer = setTimeout(() => overdue.abort(), timeout)
   try {
-    return await pool.run(event, { filename: module, name: exportName, signal: overdue.signal })
+    return await pool.run(task, { ...target, signal: overdue.signal })
   } catch (error) {
     throw overdue.signal.aborted ? new HandlerTimeout(timeout) : error
   } finally {

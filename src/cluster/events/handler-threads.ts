@@ -19,7 +19,7 @@ import type {
   Subscription,
 } from '../../links/types.ts'
 import { assertOptions } from '../../options/validation.ts'
-import type { HandlerThreads, MainThread } from '../environment.ts'
+import { type HandlerThreads, ITERABLE, type MainThread } from '../environment.ts'
 import type {
   HandledEvent,
   HandledKind,
@@ -181,8 +181,12 @@ class Handler {
     const left = this.#defaultTimeout(input)
     if (left <= 0) return this.#fail(call, 'timeout', new HandlerTimeout(0))
     try {
-      const result = this.#threads.run(cloneable(input), this.#settings.timeout ?? left)
-      const response = await (ReceivedMessage.wantsStream(input) ? refuseStream(result) : result)
+      const timeout = this.#settings.timeout ?? left
+      const response = await this.#threads.run(cloneable(input), timeout, ReceivedMessage.wantsStream(input))
+      if (response === ITERABLE)
+        throw new InvalidArgument(
+          'handle: a handler in a thread can only return data. To return a stream, use subscribe()',
+        )
       if (isQuery(input) && !this.#isStopped) await this.#respond(input, response)
       call.resolve(isRequest(input) ? response : undefined)
     } catch (error) {
@@ -355,21 +359,6 @@ function isRequest(input: Input): input is Message & { isRequest: true } {
 
 function isQuery(input: Input): input is QueryEvent {
   return !isMessage(input) && input.type === 'query'
-}
-
-/** An iterable cannot leave its thread. The attempt fails obscurely, or turns a Readable into a plain object. */
-async function refuseStream(result: Promise<unknown>): Promise<unknown> {
-  try {
-    const response = await result
-    if (!('_readableState' in Object(response))) return response
-  } catch (error) {
-    // Node.js 20 turns the DataCloneError of a thread into an empty object.
-    const isEmpty = typeof error === 'object' && Reflect.ownKeys(Object(error)).length === 0
-    if (!isEmpty && !/^DataCloneError|needs transfer/.test(Object(error).stack)) throw error
-  }
-  throw new InvalidArgument(
-    'handle: a handler in a thread can only return data. To return a stream, use subscribe()',
-  )
 }
 
 /** The fields that can be sent to a thread. */

@@ -5,8 +5,9 @@
  */
 import { isAbsolute } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import type { HandlerThreads } from '../../cluster/environment.ts'
+import { type HandlerThreads, ITERABLE } from '../../cluster/environment.ts'
 import { HandlerTimeout } from '../../errors/errors.ts'
+import { isAsyncIterable } from '../../util/async-iterable.ts'
 import type { SimulatedMainThread } from '../node/main-thread.ts'
 import type { VirtualTimers } from '../node/virtual-timers.ts'
 
@@ -22,11 +23,12 @@ export function simulatedHandlers(module: string, name: string, parts: HandlerPa
   const url = isAbsolute(module) ? pathToFileURL(module).href : module
   let loading: Promise<Record<string, unknown>> | undefined
   return {
-    run: async (event, timeout) => {
+    run: async (event, timeout, wantsStream) => {
       loading ??= parts.hold(import(url))
       const handler = (await loading)[name]
       if (typeof handler !== 'function') throw new TypeError(`${module} has no function ${name}`)
-      return structuredClone(await within(parts, timeout, () => handler(structuredClone(event))))
+      const result = await within(parts, timeout, () => handler(structuredClone(event)))
+      return wantsStream && isAsyncIterable(result) ? ITERABLE : structuredClone(result)
     },
     close: async () => undefined,
   }

@@ -118,10 +118,30 @@ test('takes jobs, and says that it cannot stream', async (t) => {
   two.handle('message', 'stream', { module, export: 'stream' })
   const call = (kind: number) => one.requestAny('stream', Uint8Array.of(kind), { ...PATIENT, stream: true })
   await Promise.all(
-    [0, 1, 2, 3].map((kind) => assert.rejects(call(kind), /To return a stream, use subscribe/)),
+    [0, 1, 2, 3, 5].map((kind) => assert.rejects(call(kind), /To return a stream, use subscribe/)),
   )
   assert.equal((await (await call(4)).next()).value.text(), 'data')
+  assert.deepEqual((await (await call(6)).next()).value.json(), { _readableState: 1 })
+  await assert.rejects(call(7), /the handler threw: (?!.*subscribe)/)
 })
+
+const COUNTER =
+  '((calls) => (message) => ({ calls: ++calls, message: process.getBuiltinModule(`node:util`).inspect(message) }))(0)'
+for (const [file, code] of [
+  ['module.mjs', `export default ${COUNTER}`],
+  ['awaiting.mjs', `export default await ${COUNTER}`],
+  ['common.cjs', `module.exports = ${COUNTER}`],
+])
+  test(`calls the same function of ${file} with the same message if the caller wants a stream`, async (t) => {
+    const [one, two] = await localPair(t)
+    const path = join(folderOf(t), file)
+    writeFileSync(path, code)
+    two.handle('message', 'count', { module: path })
+    const options = { ...PATIENT, headers: { name: '"민준" `\\ \u2028' } }
+    const { message } = (await one.request('two', 'count', '안녕', options)).json<{ message: string }>()
+    const parts = await one.request('two', 'count', '안녕', { ...options, stream: true })
+    assert.deepEqual((await parts.next()).value.json(), { calls: 2, message })
+  })
 
 test('rejects an invalid topic and a second handler of a topic', async (t) => {
   const [one] = await localPair(t)

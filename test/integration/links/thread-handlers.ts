@@ -30,7 +30,19 @@ export function fail(): never {
 
 export function stream({ payload }: HandledMessage): unknown {
   async function* generate() {}
-  return [generate(), Readable.from(['x']), new Readable(), new ReadableStream(), 'data'][payload[0]]
+  class Rows {
+    async *[Symbol.asyncIterator]() {}
+  }
+  if (payload[0] === 7) throw {}
+  return [
+    generate(),
+    Readable.from(['x']),
+    new Readable(),
+    new ReadableStream(),
+    'data',
+    new Rows(),
+    { _readableState: 1 },
+  ][payload[0]]
 }
 
 export function hang(): Promise<never> {
