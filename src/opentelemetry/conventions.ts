@@ -1,6 +1,7 @@
 /** The names and attributes of spans, by OpenTelemetry's conventions for RPC and for messaging. */
 import { type Attributes, SpanKind } from '@opentelemetry/api'
 
+export const PEER_ATTRIBUTE = 'folkmoot.peer'
 const SYSTEM = 'folkmoot'
 /** The conventions' value for a method or an error type of unbounded cardinality. */
 const OTHER = '_OTHER'
@@ -19,7 +20,7 @@ export interface Operation {
 export function describeSpan(operation: Operation): { name: string; attributes: Attributes } {
   const { kind, topic, subject, topicName, ownName, peer } = operation
   const attributes: Attributes = { 'folkmoot.member': ownName }
-  if (peer !== undefined) attributes['folkmoot.peer'] = peer
+  if (peer !== undefined) attributes[PEER_ATTRIBUTE] = peer
   if (kind === SpanKind.CLIENT || kind === SpanKind.SERVER) {
     attributes['rpc.system.name'] = SYSTEM
     attributes['rpc.method'] = topicName ?? OTHER

@@ -17,10 +17,10 @@ import type { HandlerTrace, PublishTrace, RequestTrace } from '../cluster/trace-
 import { InvalidArgument } from '../errors/errors.ts'
 import { MAX_HEADERS_BYTES } from '../mail/sendable.ts'
 import { assertKnownOptions } from '../options/validation.ts'
-import { PRESENCE_TOPIC_PREFIX } from '../presence/protocol.ts'
 import { messageOf } from '../util/error-text.ts'
+import { PRESENCE_TOPIC_PREFIX } from '../util/presence-topic.ts'
 import { VERSION } from '../util/version.ts'
-import { describeSpan, errorTypeOf } from './conventions.ts'
+import { describeSpan, errorTypeOf, PEER_ATTRIBUTE } from './conventions.ts'
 
 export interface TracingOptions {
   /**
@@ -142,6 +142,7 @@ class Spans {
     this.#openCount -= 1
     if (this.#starts.length === 0) this.stop()
     try {
+      if ('member' in call && call.member !== undefined) span.setAttribute(PEER_ATTRIBUTE, call.member)
       if ('error' in call) recordError(span, call.error)
     } finally {
       span.end()

@@ -16,6 +16,7 @@
  * of the reader's sessions. The response lists the sessions that need a poll, or is `null` if the owner
  * has other sessions.
  */
+import { PRESENCE_TOPIC_PREFIX } from '../util/presence-topic.ts'
 
 export const MAX_ENTRY_BYTES = 16 * 1024
 export const MAX_VALUE_DEPTH = 64
@@ -29,8 +30,6 @@ export const MAX_TIME_US = 8e15
 /** Readers check each process this often. Silence is counted in ticks, so a blocked process blames no other. */
 export const TICK_MS = 5_000
 
-/** The name of a presence follows it. */
-export const PRESENCE_TOPIC_PREFIX = 'folkmoot.presence/'
 /** No presence has an empty name. */
 export const HEARTBEAT_TOPIC = PRESENCE_TOPIC_PREFIX
 

@@ -66,6 +66,8 @@ export interface Keeper {
   readonly noMemberReason?: string | undefined
   /** Whether the application has passed a timeout. Later attempts have one in any case. */
   readonly hasTimeout: boolean
+  /** Whether an attempt has failed, and the call goes on. */
+  readonly isRetrying: boolean
   keepFrame(frame: Buffer): void
   /** Whether its next attempt would reach a handler in a process that does not drain. */
   canMove(request: Request): boolean
@@ -196,7 +198,9 @@ export class Request extends Outgoing {
   }
 
   protected reject(error: RequestFailed): void {
-    this.#context.counters.add(`links.requests.failed{reason=${error.reason}}`)
+    // Until a stream has started, the keeper may try again, and counts only the failure of its whole call.
+    if (this.call.keeper === undefined || this.parts?.hasStarted)
+      this.#context.counters.add(`links.requests.failed{reason=${error.reason}}`)
     if (this.parts !== undefined) this.parts.onFailed(error)
     else if (this.hasReturned) this.call.resolve(throwAtCaller(error))
     else this.call.reject(error)

@@ -3,29 +3,19 @@
  * and `rate()` miss the first increment of a series that does not start at 0.
  */
 import assert from 'node:assert/strict'
-import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { writeFileSync } from 'node:fs'
-import { join } from 'node:path'
-import { describe, type TestContext, test } from 'node:test'
-import type { Cluster } from 'folkmoot'
-import { registerMetrics } from 'folkmoot/metrics/prometheus'
-import { Registry } from 'prom-client'
+import { describe, test } from 'node:test'
 import { eventually } from '../../support/eventually.ts'
-import { addressOf, folderOf } from '../../support/local.ts'
+import { addressOf } from '../../support/local.ts'
 import { startMember, tolerantMember } from '../../support/members.ts'
 import { freePort, freshIp } from '../../support/networks/addresses.ts'
 import { SerfAgent } from '../../support/processes/serf-agent.ts'
 import { withoutProgram } from '../../support/tools.ts'
-import { rowsOf, textOf } from '../docs/pages.ts'
+import { textOf } from '../docs/pages.ts'
 import { PATIENT } from '../links/members.ts'
+import { ALERTS, type Expectation, evaluate, scraperOf } from './alerts.ts'
 
 const MIB = 2 ** 20
-
-const section = textOf('docs/reference/metrics.md').split('## What to alert on')[1].split('\n## ')[0]
-const ALERTS = rowsOf(section)
-  .slice(2)
-  .map(([problem, expr]) => ({ problem, expr: expr.replaceAll('`', '').replaceAll('\\|', '|') }))
 
 const { panels }: { panels: { targets?: { expr: string }[] }[] } = JSON.parse(
   textOf('docs/reference/grafana-dashboard.json'),
@@ -43,37 +33,6 @@ function selectorsOf(expressions: readonly string[]): string[] {
   )
   assert.ok(selectors.length >= 10)
   return [...new Set(selectors)]
-}
-
-type Expectation = [minute: number, expr: string, holds: boolean]
-
-/** The scrapes are a minute apart. An expression holds if it has a result. */
-function evaluate(t: TestContext, scrapes: readonly string[], expectations: readonly Expectation[]): void {
-  const series = new Map<string, string[]>()
-  for (const [minute, scrape] of scrapes.entries())
-    for (const [, name, value] of scrape.matchAll(/^(\w.*) (\S+)$/gm))
-      series.set(name, Object.assign(series.get(name) ?? scrapes.map(() => '_'), { [minute]: value }))
-  const rules = ALERTS.map(({ problem, expr }) => ({ alert: 'Folkmoot', expr, labels: { problem } }))
-  const cases = {
-    interval: '1m',
-    input_series: [...series].map(([name, values]) => ({ series: name, values: values.join(' ') })),
-    promql_expr_test: expectations.map(([minute, expr, holds]) => ({
-      expr: `group(${expr}) or vector(0)`,
-      eval_time: `${minute}m`,
-      exp_samples: [{ labels: '{}', value: Number(holds) }],
-    })),
-  }
-  const cwd = folderOf(t)
-  writeFileSync(join(cwd, 'rules.json'), JSON.stringify({ groups: [{ name: 'folkmoot', rules }] }))
-  writeFileSync(join(cwd, 'test.json'), JSON.stringify({ rule_files: ['rules.json'], tests: [cases] }))
-  const { status, stdout, stderr } = spawnSync('promtool', ['test', 'rules', 'test.json'], { cwd })
-  assert.equal(status, 0, `${stdout}${stderr}`)
-}
-
-async function scraperOf(cluster: Cluster): Promise<() => Promise<string>> {
-  const registry = new Registry()
-  await registerMetrics(cluster, registry)
-  return () => registry.metrics()
 }
 
 const firing = (problem: string) => `ALERTS{alertstate="firing", problem=~"${problem}"}`

@@ -386,3 +386,66 @@ test('one span at each end covers a whole stream, and its failure', async (t) =>
   ])
   assert.equal((await spans(3)).filter(({ status }) => status.code === SpanStatusCode.ERROR).length, 2)
 })
+
+function clientSpans(attribute: string): unknown[] {
+  const all = exporter.getFinishedSpans().filter(({ kind }) => kind === SpanKind.CLIENT)
+  for (const { status, attributes } of all)
+    assert.equal(status.code === SpanStatusCode.ERROR, 'error.type' in attributes)
+  return all.map(({ attributes }) => attributes[attribute])
+}
+
+async function simulatedTrio(t: TestContext) {
+  const sim = await simulate({ nodes: 3 })
+  t.after(() => sim.end())
+  traced(t)
+  const [caller, ...workers] = sim.nodes.map(({ cluster }) => cluster)
+  return { sim, caller, workers }
+}
+
+test('only the last attempt of a call that fails has an error', async (t) => {
+  const { sim, caller } = await simulatedTrio(t)
+  await sim.settled(assert.rejects(caller.requestOwner('key', 'none'), { reason: 'no-subscriber' }))
+  assert.deepEqual(clientSpans('error.type'), [...Array(4).fill(undefined), 'no-subscriber'])
+
+  exporter.reset()
+  const controller = new AbortController()
+  const aborted = assert.rejects(caller.requestOwner('key', 'none', '', { signal: controller.signal }), {
+    name: 'AbortError',
+  })
+  await sim.advance('90ms')
+  controller.abort()
+  await sim.settled(aborted)
+  assert.deepEqual(clientSpans('error.type'), ['AbortError'])
+})
+
+test('recalled calls and refused offers of jobs have no error, and the calls keep their order', async (t) => {
+  const { sim, caller, workers } = await simulatedTrio(t)
+  const started: number[] = []
+  const work = () => new Promise((resolve) => setTimeout(resolve, 200))
+  for (const worker of workers) {
+    worker.subscribe('owned', (message) => started.push(message.json()) && work(), { concurrency: 1 })
+    worker.subscribe('job', work, { concurrency: 1 })
+  }
+  let key = 0
+  while (String(caller.owners(`${key}`, 2).map(({ name }) => name)) !== 'n2,n3') key += 1
+  const numbers = Array.from({ length: 10 }, (_, i) => i)
+  const calls = numbers.flatMap((i) => [
+    caller.requestOwner(`${key}`, 'owned', i, PATIENT),
+    caller.requestAny('job', i, PATIENT),
+  ])
+  await sim.advance('100ms')
+  await sim.settled(Promise.all([workers[0].drain(), ...calls]))
+  assert.ok(clientSpans('error.type').length > calls.length)
+  assert.deepEqual(new Set(clientSpans('error.type')), new Set([undefined]))
+  assert.deepEqual(started, numbers)
+})
+
+test('the client span of a job names its worker', async (t) => {
+  const { sim, caller, workers } = await simulatedTrio(t)
+  workers[0].subscribe('job', (message) => message.json())
+  await sim.settled(caller.requestAny('job', 1))
+  await sim.settled(caller.requestAny('job', 1, { stream: true }))
+  await sim.settled(assert.rejects(caller.requestAny('job', '{'), { reason: 'threw' }))
+  await sim.settled(assert.rejects(caller.requestAny('none'), { reason: 'no-subscriber' }))
+  assert.deepEqual(clientSpans('folkmoot.peer'), ['n2', 'n2', 'n2', undefined])
+})

@@ -75,6 +75,34 @@ test('does not retry after threw, full, timeout or broken', async (t) => {
   assert.equal(await attempts(), 4)
 })
 
+test('counts a call as failed once, and only if the whole call fails', async (t) => {
+  const { sim, a, b, key } = await scene(t)
+  const failures = async () =>
+    Object.entries((await sim.settled(a.stats())).links)
+      .filter(([name, count]) => name.startsWith('links.requests.failed') && count > 0)
+      .map(([name, count]) => `${count} ${/=(.*)}/.exec(name)?.[1]}`)
+      .sort()
+  const late = [
+    a.requestOwner(key, 'late'),
+    a.requestOwner(key, 'late', '', { stream: true }),
+    a.requestOwner(key, 'late', '', { tags: { role: 'web' } }),
+  ]
+  await sim.advance('300ms')
+  b.subscribe('late', () => 'done')
+  await sim.settled(Promise.all([b.setTags({ role: 'web' }), ...late]))
+  assert.deepEqual(await failures(), [])
+
+  b.subscribe('breaks', async function* () {
+    yield 'first'
+    throw new Error('boom')
+  })
+  await sim.settled(a.requestOwner(key, 'breaks', '', { stream: true }))
+  await sim.settled(failureOf(a.requestOwner(key, 'none', '', { name: 'nobody' })))
+  const error = await sim.settled(failureOf(a.requestOwner(key, 'none')))
+  await sim.settled(failureOf(a.requestOwner(key, 'late', '', { signal: AbortSignal.abort(error) })))
+  assert.deepEqual(await failures(), ['1 no-subscriber', '1 not-alive', '1 threw'])
+})
+
 test('the timeout covers all attempts and pauses', async (t) => {
   const { sim, a, b, key, attempts } = await scene(t)
   const timed = async (topic: string, timeout: number) => {
