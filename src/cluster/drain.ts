@@ -2,7 +2,8 @@
  * The steps of a drain, its result and its warning.
  *
  *     drain()   tag and frame `draining` -> seen by all, or 5 s -> `until` -> the work of `pending-work.ts`
- *               -> leave -> work that peers have queued meanwhile -> confirmation of all that was published
+ *               -> leave -> work that peers have queued meanwhile, and own requests
+ *               -> confirmation of all that was published
  *
  * The deadline bounds every step except the leave. Work that is still unfinished is then cut off.
  */
@@ -127,7 +128,7 @@ export class Drain {
       milliseconds,
     )
     const { jobs, retries } = this.#owner
-    const sources = { ...this.#context, readers, jobs, retries, signal }
+    const sources = { ...this.#context, readers, jobs, retries, deadline: startedAt + milliseconds, signal }
     const [beforeLeave, afterLeave] = [pendingWork(sources, false), pendingWork(sources, true)]
     const stoppedHandlers: string[] = []
     handlers.onDiscarded = (name) => stoppedHandlers.push(name)

@@ -1,6 +1,10 @@
 /** The list of the work that a drain waits for. Its waits, its result and its warning all read this list. */
+
+import { WARM_UP_TOPIC } from '../links/frames/protocol.ts'
 import type { Links } from '../links/links.ts'
 import { Job } from '../links/sending/job.ts'
+import type { Request } from '../links/sending/request.ts'
+import { PRESENCE_TOPIC_PREFIX } from '../util/presence-topic.ts'
 import type { MainThread } from './environment.ts'
 import type { Handlers } from './events/handler-threads.ts'
 import type { Listeners } from './events/listeners.ts'
@@ -29,18 +33,22 @@ export interface WorkSources {
   readonly readers: ReaderWatch
   readonly jobs: Jobs
   readonly retries: Jobs
+  /** The deadline of the drain, by `mainThread.now()`. */
+  readonly deadline: number
   /** Aborted when the drain is over. */
   readonly signal: AbortSignal
 }
 
 export function pendingWork(sources: WorkSources, hasLeft: boolean): PendingWork[] {
-  const { mainThread, links, handlers, listeners, readers, jobs, retries, signal } = sources
+  const { mainThread, links, handlers, listeners, readers, jobs, retries, deadline, signal } = sources
   const { sender, receiver, ending, memory } = links
   const queries = () => listeners.openQueries.filter(({ state }) => !hasLeft || state === 'running')
   const passed = (date: number) => mainThread.sleep(Math.max(0, date - mainThread.date()), signal)
   const queues = () => sender.peers.filter(({ mayReceive, ledger }) => mayReceive && !ledger.isConfirmed)
   const inbound = () => [...receiver.links].filter(({ state, isInUse }) => state === 'closing' && isInUse)
   const ownJobs = () => sender.requests.values().filter((request) => request instanceof Job)
+  const shortRequests = () =>
+    sender.requests.values().filter((request) => request.deadline < deadline && isOfApplication(request))
   const streams = () => [...sender.streams.open].filter(({ isDone }) => !isDone)
   const allDone = <Item>(items: Item[], isDone: (item: Item) => boolean) =>
     ending.until(() => {
@@ -76,7 +84,6 @@ export function pendingWork(sources: WorkSources, hasLeft: boolean): PendingWork
     // The warning has a sentence of its own for the jobs of leaders, with their remedy.
     { isBusy: () => !jobs.isIdle, describe: () => [], ended: () => jobs.ended() },
     {
-      // A first attempt holds a drain only through the handler or the `until` that awaits it.
       ...named('the requests', () => [
         ...sender.requests
           .values()
@@ -84,7 +91,8 @@ export function pendingWork(sources: WorkSources, hasLeft: boolean): PendingWork
           .map(({ call }) => `${quote(call.topic)} to ${quote(call.member)}`),
         ...retries.names.map((topic) => `${quote(topic)} to the owner of a key`),
       ]),
-      ended: () => retries.ended(),
+      // Only the second wait covers first attempts, so that a loop of long polls holds the drain for one poll.
+      ended: () => Promise.all([retries.ended(), hasLeft && allDone(shortRequests(), isCallOver)]),
       isOutgoing: true,
     },
     {
@@ -110,6 +118,15 @@ export function pendingWork(sources: WorkSources, hasLeft: boolean): PendingWork
 
 export function describeBusy(list: readonly PendingWork[]): string[] {
   return list.flatMap((work) => (work.isBusy() ? work.describe() : []))
+}
+
+/** A process that ends has no use for the responses to its warm-up or its presence. */
+function isOfApplication({ topic }: Request): boolean {
+  return topic !== WARM_UP_TOPIC && !topic.startsWith(PRESENCE_TOPIC_PREFIX)
+}
+
+function isCallOver({ isCancelled, call }: Request): boolean {
+  return isCancelled && !call.keeper?.isRetrying
 }
 
 /** Work that is busy while it has names. */
