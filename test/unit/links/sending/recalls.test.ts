@@ -12,6 +12,7 @@ async function scene() {
         .request('b', 't', '', undefined, {
           method: 'requestOwner',
           hasTimeout: false,
+          isRetrying: false,
           order,
           keepFrame: () => undefined,
           canMove: () => movable.has(order),
