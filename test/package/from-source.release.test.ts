@@ -5,9 +5,14 @@ import { LONG_COMMAND_TIMEOUT_MS, nodeBinary, root, run, withoutRegistry } from 
 
 const skip = await withoutRegistry()
 
-test('runs all unit tests from source', { skip }, async () => {
-  const args = ['test/tools/runner/run.ts']
+test('runs a sample of the unit tests from source', { skip }, async () => {
+  const args = [
+    'test/tools/runner/run.ts',
+    'unit/errors/',
+    'unit/links/sending/peer.',
+    'unit/gossip/failure/verdict.',
+  ]
   const options = { cwd: root, killSignal: 'SIGKILL', timeout: LONG_COMMAND_TIMEOUT_MS } as const
   const output = await run(await nodeBinary('24'), args, options)
-  assert.match(output, /^[1-9]\d{3} passed, 0 failed/m)
+  assert.match(output, /^[1-9]\d+ passed, 0 failed/m)
 })

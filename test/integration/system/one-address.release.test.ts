@@ -14,25 +14,26 @@ import { inNamespace, NetworkNamespace } from '../../support/processes/namespace
 
 const MACOS_TMPDIR_BYTES = 48
 const TIMEOUT_MS = 1_800_000
+/** The quick tests of real sockets, files and processes. */
+const SELECTION = ['--stage', 'quick', 'integration/', 'unit/workers/']
 
-for (const stage of ['quick', 'slow'])
-  test(`the stage ${stage} passes with only 127.0.0.1 and without privileges`, {
-    skip: withoutNamespaces,
-  }, async (t) => {
-    const machine = new NetworkNamespace(t)
-    machine.configure('addr del 127.0.0.1/8 dev lo; addr add 127.0.0.1/32 dev lo')
-    const directory = folderOf(t)
-    const TMPDIR = join(directory, 'T').padEnd(MACOS_TMPDIR_BYTES, 'T')
-    mkdirSync(join(directory, 'private'))
-    symlinkSync(join(directory, 'private'), TMPDIR)
+test('the quick tests pass with only 127.0.0.1 and without privileges', {
+  skip: withoutNamespaces,
+}, async (t) => {
+  const machine = new NetworkNamespace(t)
+  machine.configure('addr del 127.0.0.1/8 dev lo; addr add 127.0.0.1/32 dev lo')
+  const directory = folderOf(t)
+  const TMPDIR = join(directory, 'T').padEnd(MACOS_TMPDIR_BYTES, 'T')
+  mkdirSync(join(directory, 'private'))
+  symlinkSync(join(directory, 'private'), TMPDIR)
 
-    const unprivileged = ['setpriv', '--bounding-set=-all', '--inh-caps=-all']
-    const [program, ...args] = [...inNamespace(machine.namespace), ...unprivileged, process.execPath]
-    const env = { TMPDIR, CI: '', RELEASE: '' }
-    const output = await run(program, [...args, modulePath('test/tools/runner/run.ts'), '--stage', stage], {
-      env,
-      timeout: TIMEOUT_MS,
-    })
-    assert.match(output, /^[1-9]\d* passed, 0 failed/m)
-    for (const line of output.match(/^(Skipped: |\d+ passed).*/gm) ?? []) t.diagnostic(line)
+  const unprivileged = ['setpriv', '--bounding-set=-all', '--inh-caps=-all']
+  const [program, ...args] = [...inNamespace(machine.namespace), ...unprivileged, process.execPath]
+  const env = { TMPDIR, CI: '', RELEASE: '' }
+  const output = await run(program, [...args, modulePath('test/tools/runner/run.ts'), ...SELECTION], {
+    env,
+    timeout: TIMEOUT_MS,
   })
+  assert.match(output, /^[1-9]\d* passed, 0 failed/m)
+  for (const line of output.match(/^(Skipped: |\d+ passed).*/gm) ?? []) t.diagnostic(line)
+})

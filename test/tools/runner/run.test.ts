@@ -74,7 +74,7 @@ test('gives the bundle only to those of several simultaneous batches that ask fo
   )
 })
 
-test('continues a run with the files that have no result, and keeps an earlier failure', async (t) => {
+test('collects the results of several steps, and fails the summary for a failure in any', async (t) => {
   const TEST_RESULTS = join(folderOf(t), 'results.jsonl')
   const run = (...parts: string[]) =>
     new Promise((resolve) => {
@@ -86,7 +86,8 @@ test('continues a run with the files that have no result, and keeps an earlier f
   assert.equal(await run('unit/util/backoff'), 0)
   const [first] = readResults(TEST_RESULTS)
   writeFileSync(TEST_RESULTS, `${JSON.stringify({ ...first, failures: ['earlier'] })}\n`)
-  assert.equal(await run('unit/util/backoff', 'bench/schedule'), 1)
+  assert.equal(await run('bench/schedule'), 0)
+  assert.equal(await run('--summary'), 1)
   assert.deepEqual(
     readResults(TEST_RESULTS).map(({ name }) => name),
     ['unit/util/', 'integration/bench/schedule.quick.test.ts'],

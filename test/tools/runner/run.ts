@@ -2,8 +2,7 @@
  * `npm test`: runs stages of the tests (stages.ts), or the files that have one of the parts in their
  * paths. `node test/tools/runner/run.ts [PART...]` runs the unit tests from source.
  *
- * No file runs twice. If `TEST_RESULTS` names a file, each result is appended to it, and a batch whose
- * result is already there does not run again.
+ * No file runs twice. If `TEST_RESULTS` names a file, each result is appended to it.
  */
 import '../../support/system-path.ts'
 import { spawnSync } from 'node:child_process'
@@ -15,9 +14,10 @@ import { checkout } from '../../support/checkout.ts'
 import { IS_CI, IS_RELEASE, SCALE } from '../../support/scale.ts'
 import { Usage } from '../../support/usage.ts'
 import { type Batch, batchesOf, runBatch } from './batch.ts'
+import { KeptResults } from './kept-results.ts'
 import { OUTDATED_TESTS, previousTests } from './previous-release.ts'
 import { productImportsOf } from './product-imports.ts'
-import { appendResult, FORM, printResult, printSummary, type Result, readResults } from './results.ts'
+import { appendResult, printResult, printSummary, type Result, readResults } from './results.ts'
 import {
   isForRelease,
   isStage,
@@ -46,13 +46,16 @@ costly ones. A part selects files of the stage release with RELEASE=true, or if 
   --shard I/N    divides the files into N shards, and runs shard I, such as 1/3
   --list         prints the selected files, and runs none
   --prepare      first installs packages and updates lib/, if the files need that. npm test passes this flag
-  --summary      prints the summary of all runs that have written to the file $TEST_RESULTS`)
+  --summary      prints the summary of all runs that have written to the file $TEST_RESULTS
+  --keep-results COMMIT
+                 runs only the files that have not yet passed with the same inputs. The build must be of COMMIT`)
 const { values, positionals: parts } = usage.parse({
   options: {
     stage: { type: 'string' },
     shard: { type: 'string', default: '1/1' },
     list: { type: 'boolean' },
     prepare: { type: 'boolean' },
+    'keep-results': { type: 'string' },
     summary: { type: 'boolean' },
   },
   allowPositionals: true,
@@ -66,7 +69,8 @@ if (!/^\d+\/\d+$/.test(values.shard) || shard < 1 || shard > shardCount)
 // Tests that start the runner themselves must not add to the results.
 const resultsFile = process.env.TEST_RESULTS
 delete process.env.TEST_RESULTS
-const earlierResults = readResults(resultsFile)
+const builtCommit = values['keep-results']
+const keptResults = builtCommit ? usage.check(() => new KeptResults(builtCommit, isCompatibility)) : undefined
 
 function selectedStages(): Stage[] {
   if (values.stage !== undefined)
@@ -114,11 +118,7 @@ function usesBundle({ modules }: Batch): boolean {
   )
 }
 
-async function resultOf(batch: Batch): Promise<Result> {
-  const earlier = earlierResults.find(
-    ({ form, cpuSeconds }) => form === FORM && [...batch.modules.keys()].every((file) => file in cpuSeconds),
-  )
-  if (earlier !== undefined) return earlier
+async function runAndPrint(batch: Batch): Promise<Result> {
   // Outdated tests of the previous release fail only at their own timeouts.
   const isLong = IS_RELEASE || isCompatibility || isForRelease(batch.name)
   const { result, output } = await runBatch(batch, {
@@ -128,8 +128,18 @@ async function resultOf(batch: Batch): Promise<Result> {
   })
   if (result.failures.length > 0 || (parts.length > 0 && values.stage === undefined))
     process.stdout.write(output)
-  appendResult(resultsFile, result)
   printResult(result)
+  return result
+}
+
+async function resultOf(batch: Batch): Promise<Result> {
+  const earlier = keptResults?.find(batch)
+  const result = earlier?.failures.length === 0 ? { ...earlier, isKept: true } : await runAndPrint(batch)
+  if (!result.isKept) {
+    result.isFlaky = earlier !== undefined && result.failures.length === 0
+    keptResults?.keep(batch, result)
+  }
+  appendResult(resultsFile, result)
   return result
 }
 
@@ -200,7 +210,7 @@ if (values.list) {
   const files = isCompatibility ? previousTests(parts).keys() : selectedFiles()
   for (const file of shardOf(files)) console.log(file)
 } else {
-  const results = values.summary ? earlierResults : await runSelected()
+  const results = values.summary ? readResults(resultsFile) : await runSelected()
   printSummary(results)
   const isGreen =
     results.some(({ passed }) => passed > 0) && results.every(({ failures }) => failures.length === 0)
