@@ -81,7 +81,8 @@ export const TRIALS = {
   'links, slow': linksIn('slow subscriber'),
   'links, drain': linksIn('drain'),
   'links, leave': linksIn('leave'),
-  'links, shared': async (seed: number) => (await runSharedLinks(seed)).violations.at(0)?.rule,
+  'links, shared': async (seed: number) =>
+    (await runSharedLinks(seed, { publishesAtAttach: true })).violations.at(0)?.rule,
 }
 
 /** Without episodes, each seed chooses its own. */

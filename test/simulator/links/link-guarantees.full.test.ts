@@ -66,6 +66,11 @@ test('reports what a new process of a share misses while a moved link is ending'
   for (const seed of [1_599, 1_987]) assert.deepEqual((await runSharedLinks(seed)).violations, [])
 })
 
+test('reports what a new process of a share misses before its senders have dialed it', async () => {
+  for (const seed of seedRange(SEED, 4))
+    assert.deepEqual((await runSharedLinks(seed, { publishesAtAttach: true })).violations, [])
+})
+
 test('repeats a seed exactly', async () => {
   const play = async () => (await runLinks(SEED, ['random faults'])).entries
   assert.deepEqual(await play(), await play())

@@ -4,7 +4,7 @@
  */
 import type { MemberFilter } from 'folkmoot'
 import { type Host, type LinkProcess, LinkWorld } from '../../support/link-world.ts'
-import { Application } from './application.ts'
+import { Application, TOPICS } from './application.ts'
 import type { Entry } from './history.ts'
 import { type LinkReport, reportOf, SAFETY } from './rules.ts'
 
@@ -15,7 +15,8 @@ const RECOVERY_MS = 7_000
 
 const keyOf = (number: number) => new Uint8Array(32).fill(number)
 
-export async function runSharedLinks(seed: number): Promise<LinkReport> {
+/** With `publishesAtAttach`, all processes publish while a new one is not yet linked, which chance rarely does. */
+export async function runSharedLinks(seed: number, { publishesAtAttach = false } = {}): Promise<LinkReport> {
   const world = new LinkWorld(seed)
   const { random } = world
   const entries: Entry[] = []
@@ -66,6 +67,10 @@ export async function runSharedLinks(seed: number): Promise<LinkReport> {
     // `Cluster.create()` can resolve before or after the process has learned of the senders.
     if (random.below(2) === 0) await world.run(1)
     run(process)
+    if (!publishesAtAttach) return
+    await world.run(0)
+    for (const sender of [...world.hosts.values()].flatMap(({ processes }) => processes))
+      sender.thread.run(() => void applications.get(sender)?.publish(TOPICS[0]))
   }
   const unblockAll = async (): Promise<void> => {
     // Otherwise mail of this very moment would overtake the mail that a blocked thread has queued.

@@ -24,13 +24,13 @@ export interface Finding {
   rule: string
 }
 
-const DEFAULT_MAX_SEEDS = 120
+const MAX_SEEDS = 120
 /** A campaign tolerates a few scenarios with a false positive, so it takes more to show a bug. */
 const MIN_FALSE_POSITIVES = 4
 
 /** Scenarios with few members and no flood come first, because they play fastest. */
-function candidates(trial: Trial, maxSeeds: number): number[] {
-  const seeds = seedRange(1, maxSeeds)
+function candidates(trial: Trial): number[] {
+  const seeds = seedRange(1, MAX_SEEDS)
   if (trial !== 'invariants' && trial !== 'false-positives') return seeds
   const rank = (seed: number): number => {
     const { nodes, traffic } = scenarioOf(seed, SMALL_POOLS)
@@ -46,14 +46,14 @@ const rulesWithoutBug = new Map<string, string | undefined>()
  * `stored`, so an outdated seed costs time but does not fail the test.
  */
 export async function findBug(bug: PlantedBug, stored: readonly number[] = []): Promise<Finding[]> {
-  const { trial = 'invariants', scenario, maxSeeds = DEFAULT_MAX_SEEDS } = bug
+  const { trial = 'invariants', scenario } = bug
   const wanted = trial === 'false-positives' ? MIN_FALSE_POSITIVES : 1
-  let seeds = [...new Set([...stored, ...candidates(trial, maxSeeds)])]
+  let seeds = [...new Set([...stored, ...candidates(trial)])]
   const findings: Finding[] = []
   while (findings.length < wanted) {
     const missing = wanted - findings.length
     const found = await search({ replacement: withBug(bug), trial, scenario, seeds, wanted: missing })
-    assert.equal(found.length, missing, `not found within ${maxSeeds} seeds`)
+    assert.equal(found.length, missing, `not found within ${MAX_SEEDS} seeds`)
     for (const finding of found) {
       const { seed } = finding
       const key = `${trial} ${seed} ${JSON.stringify(scenario)}`

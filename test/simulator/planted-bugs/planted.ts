@@ -9,8 +9,6 @@ export interface PlantedBug extends Bug {
   trial?: Trial
   /** Replaces the random scenarios, if these are slow to show the bug: changes to a quiet cluster of two. */
   scenario?: Partial<Scenario>
-  /** How many seeds the search may try, for a bug that only one of hundreds shows. */
-  maxSeeds?: number
 }
 
 export const BUGS: Readonly<Record<string, PlantedBug>> = {
@@ -222,7 +220,6 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
     source: 'src/links/receiving/subscriptions.ts',
     changes: [['if (isLate)', 'if (false)']],
     trial: 'links, shared',
-    maxSeeds: 2_000,
   },
   'presence acknowledges pages that the reader lacks': {
     source: 'src/presence/session.ts',
