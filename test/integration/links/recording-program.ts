@@ -5,6 +5,7 @@ import type { Cluster, ClusterOptions } from 'folkmoot'
 import { type Application, applicationOn, TOPICS } from '../../simulator/links/application.ts'
 import type { Entry, Fact } from '../../simulator/links/history.ts'
 import { serveCalls } from '../../support/processes/child-process.ts'
+import { type JobLog, JobTraffic } from './job-traffic.ts'
 
 const [specifier, historyFile] = process.argv.slice(2)
 const library: { Cluster: typeof Cluster } = await import(specifier)
@@ -27,6 +28,7 @@ export interface EventLog {
 
 const events: EventLog = { sent: 0, received: {}, reported: 0, endedAt: Number.POSITIVE_INFINITY }
 let sendingEvents: Promise<void> | undefined
+let jobs: JobTraffic | undefined
 let self: string
 let cluster: Cluster
 let application: Application
@@ -88,6 +90,14 @@ const functions = {
   },
 
   eventLog: () => events,
+
+  sendJobs(): void {
+    jobs = new JobTraffic(cluster, self)
+  },
+
+  stopJobs: async (): Promise<void> => jobs?.stop(),
+
+  jobLog: (): JobLog => jobs?.log ?? { calls: [], started: [] },
 
   async drain(): Promise<EventLog> {
     functions.stopTraffic()

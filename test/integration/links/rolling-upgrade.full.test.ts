@@ -1,10 +1,14 @@
-/** An upgrade from a release and a rollback, with real processes, keys and `share`, under traffic. */
+/**
+ * An upgrade from a release and a rollback, with real processes, keys and `share`. The traffic has
+ * requests, messages, user events, jobs and streams.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { eventually } from '../../support/eventually.ts'
 import { folderOf, LOAD_TOLERANT } from '../../support/local.ts'
 import { DEFAULT_LIBRARY } from '../../support/processes/member-host.ts'
 import { PREVIOUS_RELEASE, releasedLibrary, withoutReleased } from '../../support/released.ts'
+import { hasServed, type JobLog, jobViolations, KINDS } from './job-traffic.ts'
 import { ENCRYPTIONS } from './members.ts'
 import { Recording } from './recording.ts'
 import type { EventLog } from './recording-program.ts'
@@ -28,6 +32,7 @@ test(`an upgrade from ${PREVIOUS_RELEASE} and a rollback lose nothing silently, 
   const previous = releasedLibrary(PREVIOUS_RELEASE)
   const recording = new Recording(t)
   const logs = new Map<string, EventLog>()
+  const jobLogs: JobLog[] = []
   const common = {
     ...LOAD_TOLERANT,
     ...ENCRYPTIONS['with keys'],
@@ -39,14 +44,29 @@ test(`an upgrade from ${PREVIOUS_RELEASE} and a rollback lose nothing silently, 
     const member = id.startsWith('single') ? { nodeName: 'single' } : { nodeName: 'shared', share }
     const address = await recording.start(id, { ...common, ...member, seeds: seed ? [seed] : [] }, library)
     await recording.callsOf(id).call('sendEvents')
+    await recording.callsOf(id).call('sendJobs')
     return address
   }
   const end = async (id: string) => {
-    logs.set(id, await recording.callsOf(id).call('drain'))
+    const calls = recording.callsOf(id)
+    await calls.call('stopJobs')
+    logs.set(id, await calls.call('drain'))
+    jobLogs.push(await calls.call('jobLog'))
     await recording.kill(id)
   }
+  const runningJobLogs = () =>
+    Promise.all([...recording.running.values()].map(({ calls }) => calls.call('jobLog')))
   const allExchange = async () => {
     await recording.allExchange()
+    for (const kind of KINDS)
+      await eventually(
+        `each process has served a ${kind} of each process`,
+        async () => {
+          const all = await runningJobLogs()
+          return all.every((worker) => all.every((caller) => hasServed(worker, caller, kind)))
+        },
+        { every: 300 },
+      )
     for (const { calls } of recording.running.values()) {
       const senders = [...recording.running.keys()]
       await eventually('events of all processes', async () => {
@@ -71,6 +91,11 @@ test(`an upgrade from ${PREVIOUS_RELEASE} and a rollback lose nothing silently, 
     await allExchange()
   }
 
+  for (const { calls } of recording.running.values()) await calls.call('stopJobs')
+  jobLogs.push(...(await runningJobLogs()))
+  const ended = jobLogs.flatMap(({ calls }) => calls)
+  t.diagnostic(`${ended.filter(({ failure }) => failure).length} of ${ended.length} jobs and streams failed`)
+  assert.deepEqual([...jobViolations(jobLogs)], [])
   await recording.assertSafety()
   assert.deepEqual(recording.history().all('member-failed'), [])
   const found = () => [...logs.keys()].flatMap((receiver) => [...eventViolations(receiver, logs)])
