@@ -17,7 +17,8 @@ const COMPATIBILITY = 'test/tools/runner/previous-release.ts'
 
 const COMMENT = /^ *(\/\/.*|\/\*[\s\S]*?\*\/)/gm
 const IMPORT = /^(?:import|(?:import|export|\})(?: .*)? from) '(\.\.?\/[^']+\.ts)'$/gm
-const FILE_NAME = /(?<![\w./-])[\w./-]+\.(?:[jt]s|jsonl?)\b(?!\()/g
+/** A name after `'lib', ` or `'src', ` is in the product. */
+const FILE_NAME = /(?<![\w./-]|'(?:lib|src)', ')[\w./-]+\.(?:[jt]s|jsonl?)\b(?!\()/g
 const MENTIONS_DOCUMENTATION = /\bdocs\b|\.md\b|README/
 const KNOWS_CHECKOUT = /\b(checkout|root|modulePath)\b|import\.meta|process\.cwd/
 const LISTS_FILES = /\b(readdir|opendir|glob|cp)(Sync)?\(|'clone'|'(test|bench)\/?'\)/
