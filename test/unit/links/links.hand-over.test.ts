@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ClusterOptions } from '../../../src/options/options.ts'
 import { LinkWorld } from '../../support/link-world.ts'
-import { tally, WITH_KEY } from './scene.ts'
+import { KEY, NEW_KEY, tally, WITH_KEY } from './scene.ts'
 
 const JOB_MS = 60_000
 
@@ -153,4 +153,25 @@ for (const ageMs of [10, 5_000])
     await handOver()
     assert.deepEqual(await tally(world, [job]), { done: 1 })
     await world.outcome(drained, 1_000)
+  })
+
+for (const [end, peer] of [
+  ['worker', 'caller'],
+  ['caller', 'workers'],
+] as const)
+  test(`after a hand-over, a ${end} ends a request with a member that has left only 30 s after the removal of its key`, async () => {
+    const { world, signals, call, handOver, ...ends } = await scene()
+    void call(2 * JOB_MS)
+    await world.run(10)
+    await handOver()
+    world.list(peer, 'left')
+    ends[end].host.setKeys(KEY, NEW_KEY)
+    ends[end].host.setKeys(KEY)
+    await world.run(35_000)
+    ends[end].host.setKeys(NEW_KEY)
+    await world.run(29_000)
+    assert.equal(signals[1].aborted, false)
+    ends[end].host.setKeys(new Uint8Array(32))
+    await world.run(3_000)
+    assert.equal(signals[1].aborted, true)
   })
