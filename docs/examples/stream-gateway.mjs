@@ -6,7 +6,17 @@ import { pipeline } from 'node:stream/promises'
 import { Cluster, handleSignals, RequestFailed } from 'folkmoot'
 
 /** Covers the wait for a worker and the whole answer. */
-const JOB_TIMEOUT_MS = 120_000
+const JOB_TIMEOUT_MS = 100_000
+/** Leaves a job 20 s for its answer. With a lower value, users learn of an overload sooner. */
+const MAX_WAIT_MS = 80_000
+/** Proxies close a silent response: nginx does so after 60 s. */
+const HEARTBEAT_INTERVAL_MS = 15_000
+const EVENT_HEADERS = {
+  'content-type': 'text/event-stream',
+  'cache-control': 'no-store',
+  // Otherwise nginx holds the words back until its buffer is full.
+  'x-accel-buffering': 'no',
+}
 
 const { NAME, HOST, PORT, CLUSTER_PORT, SEEDS } = process.env
 const page = readFileSync(new URL('stream.html', import.meta.url))
@@ -47,6 +57,7 @@ async function* eventsOf(prompt, signal) {
       tags,
       stream: true,
       timeout: JOB_TIMEOUT_MS,
+      maxWait: MAX_WAIT_MS,
       signal,
     })
     yield event('started', parts.from)
@@ -71,12 +82,18 @@ const server = createServer((request, response) => {
 
   // A closed tab cancels its job, whether that is waiting or running.
   const closed = new AbortController()
+  // Browsers ignore a line that begins with a colon.
+  const heartbeat = setInterval(
+    () => response.writableEnded || response.write(':\n\n'),
+    HEARTBEAT_INTERVAL_MS,
+  )
   answering.add(response)
   response.on('close', () => {
     answering.delete(response)
+    clearInterval(heartbeat)
     closed.abort()
   })
-  response.writeHead(200, { 'content-type': 'text/event-stream', 'cache-control': 'no-store' }).flushHeaders()
+  response.writeHead(200, EVENT_HEADERS).flushHeaders()
   const prompt = new URLSearchParams(query.join('?')).get('prompt') ?? ''
   // The pipeline lets a slow browser slow down its worker. It rejects if the browser has left.
   pipeline(eventsOf(prompt, closed.signal), response).catch(() => undefined)

@@ -1,27 +1,20 @@
 /** The programs that users copy exit when they must, whatever their clients do. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { cpSync } from 'node:fs'
 import { connect } from 'node:net'
-import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { pathToFileURL } from 'node:url'
 import type { ClusterOptions } from 'folkmoot'
-import { addressOf, programFolder } from '../../../support/local.ts'
+import { addressOf } from '../../../support/local.ts'
 import { startLocal } from '../../workers/share/local-members.ts'
-import { blocksOf, root } from '../pages.ts'
+import { blocksOf } from '../pages.ts'
 import { skip } from './instances.ts'
-import { CLUSTER_KEY, onLoopback, recipe, start } from './programs.ts'
+import { CLUSTER_KEY, importOf, onLoopback, recipe, start } from './programs.ts'
 
 const EXAMPLES = ['server.mjs', 'cache.mjs', 'rooms.mjs', 'job.mjs']
 const RECIPES = ['fastify.mjs', 'nest.mts', 'service.mjs']
 /** A late response to a ping moves no name, and the next push/pull shows the conflict again. */
 const STEADFAST = { deadNodeReclaimTime: 0, pushPullInterval: 1_000 }
-
-const examples = programFolder()
-cpSync(join(root, 'docs', 'examples'), examples, { recursive: true })
-const importOf = (file: string) => `import '${pathToFileURL(join(examples, file))}'`
 
 /** Starts the program as the member `web`, and a member that it joins. */
 async function joined(t: TestContext, file: string, addition = '') {

@@ -2,16 +2,17 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdtempSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { TestContext } from 'node:test'
+import { pathToFileURL } from 'node:url'
 import ts from 'typescript'
 import { eventually } from '../../../support/eventually.ts'
 import { programFolder } from '../../../support/local.ts'
 import { freePort, freshIp } from '../../../support/networks/addresses.ts'
 import { inNamespace } from '../../../support/networks/virtual-network.ts'
 import { isRunning, kill, killAtExit } from '../../../support/processes/child-process.ts'
-import { blocksOf, pages, textOf } from '../pages.ts'
+import { blocksOf, pages, root, textOf } from '../pages.ts'
 import { type Instance, startInstances } from './instances.ts'
 
 export const GUIDE = 'docs/guide/deployment.md'
@@ -20,11 +21,29 @@ export const PRODUCTION_ACCESS = { label: 'web.production', encryptionKeys: [CLU
 
 const folder = programFolder()
 
-export function start(t: TestContext, code: string, { args = [''], env = {}, namespace = '' }) {
+/** A new folder with the files of `docs/examples/`. */
+export function copyExamples(): string {
+  const copy = mkdtempSync(join(folder, 'examples-'))
+  cpSync(join(root, 'docs', 'examples'), copy, { recursive: true })
+  return copy
+}
+
+/** A program that runs an example beside its other files. */
+export function importOf(example: string): string {
+  return `import '${pathToFileURL(join(copyExamples(), example))}'`
+}
+
+export type Started = ReturnType<typeof launch>
+
+export function start(t: TestContext, code: string, { args = [''], env = {}, namespace = '' }): Started {
   const cwd = mkdtempSync(join(folder, 'app-'))
   const file = join(cwd, 'main.mjs')
   writeFileSync(file, code)
-  const [command, ...rest] = [...inNamespace(namespace), process.execPath, file, ...args]
+  return launch(t, [process.execPath, file, ...args], { cwd, env, namespace })
+}
+
+export function launch(t: TestContext, words: string[], { cwd = folder, env = {}, namespace = '' }) {
+  const [command, ...rest] = [...inNamespace(namespace), ...words]
   const child = spawn(command, rest, { cwd, env: { PATH: process.env.PATH, ...env } })
   killAtExit(child)
   t.after(() => kill(child))

@@ -1,0 +1,44 @@
+/** A real nginx on loopback, as a reverse proxy with its default settings. */
+import { spawn } from 'node:child_process'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import type { TestContext } from 'node:test'
+import { eventually } from '../eventually.ts'
+import { folderOf } from '../local.ts'
+import { freePort, freshIp } from '../networks/addresses.ts'
+import { kill, killAtExit } from '../processes/child-process.ts'
+import { withoutProgram } from '../tools.ts'
+
+/** Debian's path, which only root has in `PATH`. */
+const NGINX = '/usr/sbin/nginx'
+
+export const withoutNginx: string | false = withoutProgram(NGINX)
+
+/** Resolves with the URL under which nginx serves `upstream`. */
+export async function startNginx(t: TestContext, upstream: string, directives = ''): Promise<string> {
+  const [folder, ip] = [folderOf(t), freshIp()]
+  const address = `${ip}:${await freePort(ip)}`
+  const buffers = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi']
+  writeFileSync(
+    join(folder, 'nginx.conf'),
+    `daemon off; master_process off; pid pid; events {}
+    http {
+      access_log off; ${buffers.map((kind) => `${kind}_temp_path ${kind};`).join(' ')}
+      server {
+        listen ${address};
+        location = /started { return 204; }
+        location / { proxy_pass ${upstream}; ${directives} }
+      }
+    }`,
+  )
+  const child = spawn(NGINX, ['-p', folder, '-e', 'stderr', '-c', 'nginx.conf'])
+  killAtExit(child)
+  t.after(() => kill(child))
+  let output = ''
+  child.stderr.on('data', (text) => (output += text))
+  await eventually(
+    () => `nginx listens: ${output}`,
+    () => fetch(`http://${address}/started`).catch(() => undefined),
+  )
+  return `http://${address}`
+}
