@@ -212,6 +212,14 @@ export async function frameworks(): Promise<string> {
   })
 }
 
+/** A folder with these packages, each given as `name@version`. `kind` has no hyphen. */
+export async function installed(kind: string, ...packages: string[]): Promise<string> {
+  return await kept(kind, packages.join('-').replaceAll('/', '-'), async (folder) => {
+    const args = ['install', ...packages, '--prefix', folder, '--ignore-scripts', '--prefer-offline']
+    await run('npm', [...args, '--no-audit', '--no-fund'], { cwd: folder })
+  })
+}
+
 /** The binary for one of `NODE_LINES`: the build of conda-forge, where `micromamba` is installed. */
 export async function nodeBinary(line: string): Promise<string> {
   const version = NODE_VERSIONS[line]

@@ -1,31 +1,22 @@
 /** A service ends gracefully under nodemon, and under PM2 in both of its modes. */
 import { EventEmitter, once } from 'node:events'
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { kept, run, withoutRegistry } from '../../../package/installations.ts'
+import { installed, withoutRegistry } from '../../../package/installations.ts'
+import { preparePm2 } from '../../../package/pm2.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { assertEndsGracefully, SERVICE, startGroup } from '../../../support/graceful-end.ts'
 import { folderOf } from '../../../support/local.ts'
 
-const VERSIONS = ['nodemon@3.1.14', 'pm2@7.0.4']
 const skip = process.platform === 'win32' ? 'the signals of Unix' : await withoutRegistry()
-
-/** The path of a program of these packages. */
-async function program(name: 'nodemon' | 'pm2'): Promise<string> {
-  const home = await kept('managers', VERSIONS.join('-'), async (folder) => {
-    const args = ['install', ...VERSIONS, '--prefix', folder, '--ignore-scripts', '--prefer-offline']
-    await run('npm', [...args, '--no-audit', '--no-fund'], { cwd: folder })
-  })
-  return join(home, 'node_modules', name, 'bin', name === 'pm2' ? 'pm2' : 'nodemon.js')
-}
 
 for (const [how, end] of [
   ['restarts', 'a change'],
   ['ends at Ctrl-C', 'SIGINT'],
 ] as const)
   test(`leaves when nodemon ${how}`, { skip }, async (t) => {
-    const nodemon = await program('nodemon')
+    const nodemon = join(await installed('nodemon', 'nodemon@3.1.14'), 'node_modules/nodemon/bin/nodemon.js')
     await assertEndsGracefully(t, (seed) => {
       const folder = folderOf(t)
       const watched = join(folder, 'watched.js')
@@ -48,21 +39,7 @@ for (const [how, end] of [
 
 for (const mode of ['fork', 'cluster'] as const)
   test(`leaves when PM2 stops it in ${mode} mode`, { skip }, async (t) => {
-    const pm2 = await program('pm2')
-    const env = { PM2_HOME: '' }
-    const command = (...args: string[]) => run(process.execPath, [pm2, ...args], { env })
-    // PM2 runs on by itself, so a test that is cut off must end it too.
-    const kill = () => {
-      const file = join(env.PM2_HOME, 'pm2.pid')
-      if (existsSync(file)) process.kill(Number(readFileSync(file, 'utf8')))
-    }
-    process.once('exit', kill)
-    t.after(async () => {
-      process.removeListener('exit', kill)
-      await command('kill')
-    })
-    // Its folder is removed after that: hooks run in the order in which they were added.
-    env.PM2_HOME = folderOf(t)
+    const { command, log } = await preparePm2(t)
     await assertEndsGracefully(t, async (seed) => {
       const inMode = mode === 'cluster' ? ['-i', '1'] : []
       const options = ['--name', 'web', '--kill-timeout', '25000', ...inMode]
@@ -73,8 +50,7 @@ for (const mode of ['fork', 'cluster'] as const)
         // PM2 says so in its log when it has to kill a process.
         ended: once(stopping, 'stop').then(async () => {
           await command('stop', 'web')
-          const log = readFileSync(join(env.PM2_HOME, 'pm2.log'), 'utf8')
-          return /^.*SIGKILL.*$/m.exec(log)?.[0] ?? null
+          return /^.*SIGKILL.*$/m.exec(log())?.[0] ?? null
         }),
       }
     })

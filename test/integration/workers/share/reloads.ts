@@ -4,12 +4,12 @@
  */
 import assert from 'node:assert/strict'
 import { fork } from 'node:child_process'
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { TestContext } from 'node:test'
-import { kept, run, withoutRegistry } from '../../../package/installations.ts'
+import { withoutRegistry } from '../../../package/installations.ts'
+import { preparePm2 } from '../../../package/pm2.ts'
 import { eventually } from '../../../support/eventually.ts'
-import { folderOf } from '../../../support/local.ts'
 import { inNamespace, VirtualNetwork, withoutNamespaces } from '../../../support/networks/virtual-network.ts'
 import { Calls, kill, killAtExit } from '../../../support/processes/child-process.ts'
 import { SerfAgent, withoutSerf } from '../../../support/processes/serf-agent.ts'
@@ -22,7 +22,6 @@ import { type EventRecord, EventRule } from '../../../support/simulated/event-ru
 export const PROGRAMS = join(import.meta.dirname, '../../../support/programs')
 export const SERVICE = join(PROGRAMS, 'shared-service.js')
 const EVENTS_PER_SECOND = 100
-const PM2 = 'pm2@7.0.4'
 export const withoutHosts = withoutNamespaces || withoutSerf
 export const withoutPm2 = withoutHosts || (await withoutRegistry())
 
@@ -137,31 +136,11 @@ export async function assertReloads(
 }
 
 export async function withPm2(t: TestContext, mode: 'fork' | 'cluster', processes: number): Promise<Start> {
-  const home = await kept('managers', PM2, async (folder) => {
-    const args = ['install', PM2, '--prefix', folder, '--ignore-scripts', '--prefer-offline']
-    await run('npm', [...args, '--no-audit', '--no-fund'], { cwd: folder })
-  })
-  const pm2 = join(home, 'node_modules', 'pm2', 'bin', 'pm2')
-  const env = { PM2_HOME: '' }
-  let prefix: string[] = []
-  const command = (...args: string[]) => {
-    const [program, ...words] = [...prefix, process.execPath, pm2, ...args]
-    return run(program, words, { env })
-  }
-  // PM2 runs on by itself, so a test that is cut off must end it too.
-  const kill = () => {
-    const file = join(env.PM2_HOME, 'pm2.pid')
-    if (existsSync(file)) process.kill(Number(readFileSync(file, 'utf8')))
-  }
-  process.once('exit', kill)
-  t.after(async () => {
-    process.removeListener('exit', kill)
-    await command('kill')
-  })
-  // Its folder is removed after that: hooks run in the order in which they were added.
-  env.PM2_HOME = folderOf(t)
+  // PM2 is prepared first, so that it ends before the hosts and the folder of the share.
+  const prefix: string[] = []
+  const { command } = await preparePm2(t, { host: prefix })
   return async (host, args) => {
-    prefix = host
+    prefix.push(...host)
     const options = ['--name', 'web', '--kill-timeout', '25000', '--wait-ready', '--listen-timeout', '30000']
     if (mode === 'cluster')
       await command('start', SERVICE, ...options, '-i', String(processes), '--', ...args, '8080')
