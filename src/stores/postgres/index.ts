@@ -41,7 +41,7 @@ const IGNORED_PASSWORD =
  * @example
  * import pg from 'pg'
  *
- * const store = postgres(new pg.Pool(), { schema: 'public' })
+ * const store = postgres(new pg.Pool(), { schema: 'folkmoot' }) // after CREATE SCHEMA folkmoot
  * await store.lead('nightly', ({ token }) => console.log('leading', token), { cluster })
  */
 export function postgres(pool: PostgresPool, options: PostgresOptions = {}): Postgres {

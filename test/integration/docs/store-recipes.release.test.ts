@@ -11,6 +11,7 @@ import { ConsulAgent } from '../../support/servers/consul-server.ts'
 import { EtcdServer } from '../../support/servers/etcd-server.ts'
 import { PostgresServer, sql, WITHOUT_POSTGRES } from '../../support/servers/postgres-server.ts'
 import { type Scope, without } from '../../support/servers/programs.ts'
+import { REPORTS_SETUP } from '../stores/postgres/guide.ts'
 import { startBystanders } from './examples/bystanders.ts'
 import { blocksOf, pages } from './pages.ts'
 
@@ -63,7 +64,7 @@ describe('recipes', { concurrency: 2 }, () => {
 
   test('a job on PostgreSQL moves to the next process at SIGTERM', { skip: WITHOUT_POSTGRES }, async (t) => {
     const url = (await PostgresServer.start(t)).url()
-    await sql(url, 'CREATE TABLE reports (author text)')
+    await sql(url, REPORTS_SETUP)
     const reports = (name: string) =>
       eventually(`${name} commits`, async () =>
         (await sql(url, `SELECT FROM reports WHERE author = '${name}'`)).at(0),
@@ -80,7 +81,7 @@ describe('recipes', { concurrency: 2 }, () => {
     skip: WITHOUT_POSTGRES,
   }, async (t) => {
     const server = await PostgresServer.start(t)
-    await sql(server.url(), 'CREATE TABLE reports (author text)')
+    await sql(server.url(), REPORTS_SETUP)
     const port = await freePort('127.0.0.1')
     const program = start(t, 'reports.mjs', ['one', String(port)], { DATABASE_URL: server.url() })
     await succeeds(program, port)

@@ -1,14 +1,13 @@
 /** `fence()` in the transactions of other libraries, with the lines of the guide. */
 import assert from 'node:assert/strict'
 import { before, describe, test } from 'node:test'
-import type { PostgresTerm } from 'folkmoot/postgres'
 import { warningWith } from '../../../support/process-warnings.ts'
 import { PostgresServer, sql, WITHOUT_POSTGRES } from '../../../support/servers/postgres-server.ts'
 import type { Scope } from '../../../support/servers/programs.ts'
 import { suiteScope } from '../../../support/suite-scope.ts'
-import { rowsOf, textOf } from '../../docs/pages.ts'
+import { assertFences, TRANSACTIONS } from './guide.ts'
 import { MIGRATION } from './migration.ts'
-import { campaign, EXPIRE, INVALID, LONG, OVER, open } from './stores.ts'
+import { campaign, INVALID, LONG, open } from './stores.ts'
 
 /** Each connects, and names the function that runs a statement in the guide's transaction. */
 const LIBRARIES: Record<string, (t: Scope, url: string) => Promise<[db: unknown, run: string]>> = {
@@ -30,40 +29,22 @@ const LIBRARIES: Record<string, (t: Scope, url: string) => Promise<[db: unknown,
   },
 }
 
-/** The guide also has these, which the project does not depend on. */
-const NOT_INSTALLED = ['Drizzle', 'postgres.js']
-
-const lines = rowsOf(textOf('docs/guide/leader-election.md')).filter(
-  ([library, , call]) => call?.includes('fence(') && !NOT_INSTALLED.includes(library),
-)
+/** `orms.release.test.ts` installs the guide's other libraries. */
+const OTHERS = ['Drizzle', 'Prisma', 'postgres.js']
 
 describe('fence()', { skip: WITHOUT_POSTGRES }, () => {
   const scope = suiteScope()
   let server: PostgresServer
   before(async () => {
-    assert.deepEqual(
-      lines.map(([library]) => library),
-      Object.keys(LIBRARIES),
-    )
+    assert.deepEqual([...TRANSACTIONS.keys()], [...Object.keys(LIBRARIES), ...OTHERS])
     server = await PostgresServer.start(scope)
   })
   const fresh = async () => server.url(await server.database())
 
-  for (const [library, transaction, call] of lines)
+  for (const [library, connect] of Object.entries(LIBRARIES))
     test(`with ${library} commits during the term, and not after it`, async (t) => {
       const url = await fresh()
-      await sql(url, 'CREATE TABLE reports (id serial)')
-      const [db, run] = await LIBRARIES[library](t, url)
-      const body = `await ${run}('INSERT INTO reports DEFAULT VALUES'); ${call}`
-      const code = `return ${transaction.replace('…', body).replaceAll('`', '')}`
-      const commit = ({ fence }: PostgresTerm) => new Function('db', 'fence', code)(db, fence)
-      const name = `it's ? $1 :a \\ 한`
-      const term = await campaign(open(t, url).store, LONG, name)(0)
-      await commit(term)
-      await sql(url, EXPIRE)
-      await campaign(open(t, url).store, LONG, name)(0)
-      await assert.rejects(commit(term), OVER)
-      assert.deepEqual(await sql(url, 'SELECT id FROM reports'), [{ id: 1 }])
+      await assertFences(t, url, library, ...(await connect(t, url)))
     })
 
   test('rejects results of an unknown shape, and the term goes on', async (t) => {
