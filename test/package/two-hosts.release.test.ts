@@ -1,21 +1,30 @@
-/** The recipe of each framework forms a cluster of two hosts, each with its own name and address. */
-import { spawn } from 'node:child_process'
+/** The recipe of each framework forms a cluster of two hosts, and its deploy fails no call. */
+import assert from 'node:assert/strict'
 import { cpSync, mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { describe, type TestContext, test } from 'node:test'
-import { recipe } from '../integration/docs/examples/programs.ts'
-import { eventually } from '../support/eventually.ts'
+import { type TestContext, test } from 'node:test'
+import { edit, withApplication, withHandlers } from '../integration/docs/deploys/application.ts'
+import { Deploy, ENV } from '../integration/docs/deploys/deploy.ts'
+import { GREETINGS, testIpFamilies } from '../integration/docs/deploys/ip-families.ts'
+import { CLUSTER_KEY, launch, recipe } from '../integration/docs/examples/programs.ts'
+import { textOf } from '../integration/docs/pages.ts'
 import { programFolder } from '../support/local.ts'
-import { inNamespace, VirtualNetwork, withoutNamespaces } from '../support/networks/virtual-network.ts'
-import { kill, killAtExit } from '../support/processes/child-process.ts'
-import { consumer, folderIn, frameworks, hosts, programUnder, run, withoutRegistry } from './installations.ts'
+import { inNamespace, NetworkNamespace, withoutNamespaces } from '../support/networks/virtual-network.ts'
+import {
+  consumer,
+  folderIn,
+  frameworks,
+  hosts,
+  installed,
+  programUnder,
+  run,
+  withoutRegistry,
+} from './installations.ts'
 
 const skip = withoutNamespaces || (await withoutRegistry())
-const ENV = { CLUSTER_KEY: Buffer.alloc(32, 1).toString('base64'), NEXT_TELEMETRY_DISABLED: '1' }
-const REPORT = `
-setInterval(async () => console.log('members: ' + (await globalThis.member)?.members({ status: 'alive' }).map(({ name }) => name).sort()), 200).unref()
-`
-const NETWORK = "seeds: process.env.SEEDS.split(','), encryptionKeys: [process.env.CLUSTER_KEY]"
+const NEXT_ENV = { NEXT_TELEMETRY_DISABLED: '1', NEXT_MANUAL_SIG_HANDLE: 'true' }
+const NETWORK =
+  "bind: '[::]:7946', seeds: process.env.SEEDS.split(','), encryptionKeys: [process.env.CLUSTER_KEY]"
 
 async function build(t: TestContext, tools: string, command: string, files: Record<string, string>) {
   const cwd = folderIn(t, tools, {
@@ -26,63 +35,68 @@ async function build(t: TestContext, tools: string, command: string, files: Reco
     mkdirSync(dirname(join(cwd, name)), { recursive: true })
     writeFileSync(join(cwd, name), text)
   }
-  await run(process.execPath, [join(tools, 'node_modules', '.bin', command), 'build'], { cwd, env: ENV })
+  const [ip, ...offline] = inNamespace(new NetworkNamespace(t).namespace)
+  const tool = join(tools, 'node_modules', '.bin', command)
+  await run(ip, [...offline, process.execPath, tool, 'build'], { cwd, env: NEXT_ENV })
   return cwd
 }
 
-async function assertCluster(t: TestContext, cwd: string, ...args: string[]): Promise<void> {
-  const network = new VirtualNetwork(t)
-  const machines = [network.addRouted(), network.addRouted()]
-  const env = { ...ENV, PATH: process.env.PATH, SEEDS: machines.map(({ ip }) => ip).join() }
-  const joins = machines.map(({ namespace }, i) => {
-    const named = ['unshare', '--uts', 'sh', '-c', 'hostname "$0" && exec "$@"', `web-${i}`]
-    const [command, ...rest] = [...inNamespace(namespace), ...named, process.execPath, ...args]
-    const child = spawn(command, rest, { cwd, env })
-    killAtExit(child)
-    t.after(() => kill(child))
-    let output = ''
-    for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (output += text))
-    return eventually(
-      () => output,
-      () => output.includes('members: web-0,web-1'),
-    )
+async function testDeploy(t: TestContext, cwd: string, args: string[], env = {}): Promise<void> {
+  await t.test('a deploy fails no call, and closes the pool after the jobs', async (t) => {
+    const deploy = await Deploy.create(t, { encryptionKeys: [CLUSTER_KEY] })
+    const options = { cwd, env: { ...ENV, ...env }, namespace: deploy.namespace }
+    await deploy.assertStartsAndStops(() => launch(t, [process.execPath, ...args], options))
   })
-  await Promise.all(joins)
 }
 
-describe('two instances form a cluster', { skip, concurrency: 2 }, () => {
-  test('with Next.js', async (t) => {
-    const folder = await build(t, await hosts(), 'next', {
-      'instrumentation.js': `${programUnder('Leaving on SIGTERM')}if (process.env.NEXT_RUNTIME === 'nodejs')${REPORT}`,
-      'app/members/route.js': programUnder('Next.js'),
-    })
-    await assertCluster(t, folder, join(await hosts(), 'node_modules', '.bin', 'next'), 'start')
+test('Next.js', { skip }, async (t) => {
+  const hook = withApplication(programUnder('Leaving on SIGTERM'))
+  const folder = await build(t, await hosts(), 'next', {
+    'instrumentation.js': `${hook}if (process.env.NEXT_RUNTIME === 'nodejs')${GREETINGS}`,
+    'app/members/route.js': programUnder('Next.js'),
   })
+  const args = [join(await hosts(), 'node_modules', '.bin', 'next'), 'start']
+  await testIpFamilies(t, folder, args, NEXT_ENV)
+  await testDeploy(t, folder, args, NEXT_ENV)
+})
 
-  test('with SvelteKit', async (t) => {
-    const folder = await build(t, await frameworks(), 'vite', {
-      'vite.config.js': `import adapter from '@sveltejs/adapter-node'
+test('SvelteKit', { skip }, async (t) => {
+  const folder = await build(t, await frameworks(), 'vite', {
+    'vite.config.js': `import adapter from '@sveltejs/adapter-node'
 import { sveltekit } from '@sveltejs/kit/vite'
 export default { plugins: [sveltekit({ adapter: adapter() })] }`,
-      'src/app.html': '<html><head>%sveltekit.head%</head><body><div>%sveltekit.body%</div></body></html>',
-      'src/routes/+page.svelte': 'shop',
-      'src/hooks.server.js': programUnder('SvelteKit') + REPORT,
+    'src/app.html': '<html><head>%sveltekit.head%</head><body><div>%sveltekit.body%</div></body></html>',
+    'src/routes/+page.svelte': 'shop',
+    'src/hooks.server.js': withApplication(programUnder('SvelteKit')) + GREETINGS,
+  })
+  await testIpFamilies(t, folder, ['build/index.js'])
+  await testDeploy(t, folder, ['build/index.js'])
+})
+
+for (const [name, tools, setting] of [
+  ['Nitro 2', () => installed('nitropack', 'nitropack@2.14.0'), "compatibilityDate: '2025-01-01'"],
+  ['Nitro 3', frameworks, "traceDeps: ['folkmoot']"],
+] as const)
+  test(name, { skip }, async (t) => {
+    const [hook] = /nitroApp\.hooks[^`]*/.exec(textOf('docs/guide/frameworks.md')) ?? assert.fail()
+    const folder = await build(t, await tools(), 'nitro', {
+      'nitro.config.mjs': `export default { ${setting}, plugins: ['./member.js'] }`,
+      'member.js': withHandlers(`import { Cluster } from 'folkmoot'
+export default async (nitroApp) => {
+  const cluster = await Cluster.create({ ${NETWORK}, tags: { role: 'web' }, ready: false })
+  globalThis.member = cluster${GREETINGS}
+  ${hook}
+  await cluster.setReady()
+}`),
     })
-    await assertCluster(t, folder, 'build/index.js')
+    await testIpFamilies(t, folder, ['.output/server/index.mjs'])
+    await testDeploy(t, folder, ['.output/server/index.mjs'])
   })
 
-  test('with Nitro and traceDeps', async (t) => {
-    const folder = await build(t, await frameworks(), 'nitro', {
-      'nitro.config.mjs': "export default { traceDeps: ['folkmoot'], plugins: ['./member.js'] }",
-      'member.js': `import { Cluster } from 'folkmoot'
-export default () => { globalThis.member = Cluster.create({ ${NETWORK} }); ${REPORT} }`,
-    })
-    await assertCluster(t, folder, '.output/server/index.mjs')
+test('NestJS with the network options of production', { skip }, async (t) => {
+  const code = edit(recipe('nest.mts'), "bind: '127.0.0.1:0', seeds", NETWORK)
+  const folder = folderIn(t, programFolder(), {
+    'main.mjs': `${code}globalThis.member = cluster${GREETINGS}`,
   })
-
-  test('with NestJS and the network options of production', async (t) => {
-    const code = recipe('nest.mts').replace("bind: '127.0.0.1:0', seeds", NETWORK)
-    const folder = folderIn(t, programFolder(), { 'main.mjs': `${code}globalThis.member = cluster${REPORT}` })
-    await assertCluster(t, folder, 'main.mjs')
-  })
+  await testIpFamilies(t, folder, ['main.mjs'])
 })

@@ -1,5 +1,5 @@
 /**
- * The primary process of `node:cluster`, as docs/guide/shared-member.md has it: at SIGHUP it
+ * A primary process of `node:cluster` that leaves the member to its workers. At SIGHUP it
  * replaces its workers one after the other. Its arguments are the number of workers, their program,
  * and its arguments.
  */

@@ -1,0 +1,35 @@
+/** The member that all processes of a machine share. See the guide "Shared member". */
+import { Cluster } from 'folkmoot'
+
+// Templates often turn a missing variable into an empty one.
+const env = Object.fromEntries(Object.entries(process.env).filter(([, value]) => value !== ''))
+const { ENVIRONMENT, CLUSTER_KEY, SEEDS, NAME, ADVERTISE } = env
+const { SHARE = 'web', BIND = '[::]:7946', DIRECT_PORT = '7947' } = env
+if (!ENVIRONMENT || !CLUSTER_KEY || !SEEDS) throw new Error('Set ENVIRONMENT, CLUSTER_KEY and SEEDS')
+
+export const cluster = await Cluster.create({
+  share: SHARE,
+  nodeName: NAME,
+  // The host process needs the tags too, so that the member has them before a worker is ready.
+  tags: { role: 'web' },
+  label: `web.${ENVIRONMENT}`,
+  encryptionKeys: CLUSTER_KEY.split(','),
+  seeds: SEEDS.split(','),
+  bind: BIND,
+  advertise: ADVERTISE,
+  directPort: Number(DIRECT_PORT),
+  rejoin: { maxInterval: 5000 },
+  // Only the workers call setReady().
+  ready: false,
+  logger: { ...console, debug() {} },
+})
+
+// The member has shut down by itself. Exit, so that the process manager starts a new process.
+cluster.on('fatal', exit)
+cluster.on('conflict-lost', exit)
+
+/** @param {unknown} cause */
+function exit(cause) {
+  console.error('the member has shut down', cause)
+  process.exit(1)
+}

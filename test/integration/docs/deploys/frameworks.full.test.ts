@@ -1,0 +1,39 @@
+/** The recipes with a slow start and long jobs. `test/package/two-hosts` has those that need a build. */
+import { describe, test } from 'node:test'
+import { withoutNamespaces as skip } from '../../../support/networks/virtual-network.ts'
+import { PRODUCTION_ACCESS, recipe, start } from '../examples/programs.ts'
+import { textOf } from '../pages.ts'
+import { withApplication } from './application.ts'
+import { Deploy, ENV, SEEDS } from './deploy.ts'
+
+const PROGRAMS = [
+  ['node:http', textOf('docs/examples/server.mjs'), 'comment'],
+  ['Fastify', recipe('fastify.mjs'), 'fastify'],
+  ['NestJS', recipe('nest.mts'), 'nest'],
+  ['NestJS and Socket.IO', recipe('gateways.mts'), 'nest'],
+] as const
+
+/** Each response takes a while, so the caller's connection is hardly ever idle. */
+const SLOW_RESPONSES = `
+  import { subscribe as onHttp } from 'node:diagnostics_channel'
+  onHttp('http.server.request.start', ({ response }) => {
+    const { end } = response
+    response.end = (...args) => void setTimeout(() => end.apply(response, args), 300)
+  })
+`
+
+describe('a deploy fails no call, and closes the pool after the jobs', { skip, concurrency: 2 }, () => {
+  for (const [name, text, hook] of PROGRAMS)
+    test(`with ${name}`, async (t) => {
+      const isLocal = hook === 'nest'
+      const deploy = await Deploy.create(t, isLocal ? {} : PRODUCTION_ACCESS)
+      const code = SLOW_RESPONSES + withApplication(text, hook)
+      await deploy.assertStartsAndStops(
+        () => start(t, code, { args: ['web', SEEDS], env: ENV, namespace: deploy.namespace }),
+        async ({ prints }) => {
+          const url = isLocal ? await prints(/http:\S+(?=\n)/) : 'http://127.0.0.1:8080'
+          await deploy.caller.call('keepConnectionBusy', url)
+        },
+      )
+    })
+})
