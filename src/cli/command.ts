@@ -49,6 +49,8 @@ export interface Command {
   /** Command lines without the name of the program. */
   readonly examples: readonly string[]
   readonly flags: Readonly<Record<string, FlagSpec>>
+  /** Whether flags may also follow its arguments. */
+  readonly hasTrailingFlags?: boolean
   /** Words after the command, for completions. */
   readonly words?: readonly string[]
   /** Returns the exit status. It can throw errors of the connection. */

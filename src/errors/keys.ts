@@ -20,6 +20,11 @@ export interface KeyResult {
   readonly primaryKeys: Readonly<Record<string, number>>
   /** The names of members that did not answer, sorted. */
   readonly silent: readonly string[]
+  /**
+   * The members whose message is the remark that `verifyIncoming` is off, if there are any.
+   * @internal
+   */
+  readonly acceptingPlaintext?: readonly string[]
 }
 
 /**

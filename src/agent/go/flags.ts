@@ -2,6 +2,9 @@
  * Parses flags like Go's `flag` package: `-x` equals `--x`, values follow as `-x=v` or `-x v`, and
  * boolean flags take a value only after `=`. Parsing stops at `--` or at the first argument that is
  * not a flag. Errors have Go's wording, since scripts compare them.
+ *
+ * Unlike in Go, a flag is never taken for the value of the flag before it. That happens when a
+ * shell variable is empty, as in `-install $KEY -rpc-addr=ADDRESS`.
  */
 import { parseDuration } from '../../util/durations.ts'
 
@@ -14,6 +17,8 @@ export interface FlagSpec {
   kind: 'bool' | 'text' | 'int' | 'duration' | 'texts'
   /** One line for the help. */
   help: string
+  /** Its value is a key in base64, so even a misspelled flag cannot be that value. */
+  isKey?: boolean
 }
 
 export type GivenFlag = readonly [name: string, value: string]
@@ -69,13 +74,24 @@ export class Flags {
 const TRUE_VALUES = new Set(['1', 't', 'T', 'TRUE', 'true', 'True'])
 const FALSE_VALUES = new Set(['0', 'f', 'F', 'FALSE', 'false', 'False'])
 
+type FlagSpecs = Readonly<Record<string, FlagSpec>>
+
 /** Throws FlagError. The caller looks for `-h` and `-help`. */
-export function parseFlags(specs: Readonly<Record<string, FlagSpec>>, args: readonly string[]): Flags {
+export function parseFlags(
+  specs: FlagSpecs,
+  args: readonly string[],
+  { hasTrailingFlags = false } = {},
+): Flags {
   const flags: GivenFlag[] = []
+  const words: string[] = []
   let at = 0
   for (; at < args.length; at++) {
     const arg = args[at]
-    if (arg.length < 2 || !arg.startsWith('-')) break
+    if (arg.length < 2 || !arg.startsWith('-')) {
+      if (!hasTrailingFlags) break
+      words.push(arg)
+      continue
+    }
     if (arg === '--') {
       at += 1
       break
@@ -87,13 +103,19 @@ export function parseFlags(specs: Readonly<Record<string, FlagSpec>>, args: read
     if (given === undefined && spec.kind === 'bool') given = 'true'
     if (given === undefined) {
       at += 1
-      if (at >= args.length) throw new FlagError(`flag needs an argument: -${name}`)
+      if (at >= args.length || !canBeValue(args[at], spec, specs))
+        throw new FlagError(`flag needs an argument: -${name}`)
       given = args[at]
     }
     assertValidValue(name, spec, given)
     flags.push([name, given])
   }
-  return new Flags(flags, args.slice(at))
+  return new Flags(flags, [...words, ...args.slice(at)])
+}
+
+function canBeValue(arg: string, { isKey }: FlagSpec, specs: FlagSpecs): boolean {
+  const name = /^--?([^=]*)/.exec(arg)?.[1]
+  return name === undefined || !(isKey || Object.hasOwn(specs, name))
 }
 
 function splitFlag(arg: string): { name: string; value: string | undefined } {

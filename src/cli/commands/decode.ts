@@ -13,7 +13,7 @@ export const decode: Command = {
   flags: {
     file: { kind: 'text', help: 'capture file (pcap) to read' },
     format: FORMAT_FLAG,
-    key: { kind: 'texts', help: 'base64 key to decrypt packets with; may be repeated' },
+    key: { kind: 'texts', isKey: true, help: 'base64 key to decrypt packets with; may be repeated' },
     label: { kind: 'text', help: 'label of the cluster' },
     listen: { kind: 'text', help: 'UDP address (ip:port) to listen on until interrupted' },
     port: { kind: 'int', help: 'decode only captured packets from or to this port (default 7946)' },
