@@ -84,6 +84,11 @@ export interface SeedOutcome {
   error: string
   /** The likely reason, when the seed answered and the join was refused. */
   refusal?: Refusal
+  /**
+   * The code of the resolver's error, such as `ENOTFOUND`.
+   * @internal
+   */
+  dnsCode?: string
 }
 
 /**

@@ -26,9 +26,20 @@ export type Command = OfOneActor<ActorName> | { type: 'metrics'; of: ActorName }
 
 export type CommandType = Command['type']
 
+/** An address of a seed whose last dial has failed. It is empty if the name of the seed has no address. */
+export interface MissingSeed {
+  readonly seed: string
+  readonly address: string
+}
+
+export interface ActorReport extends Report {
+  /** Only from gossip. Absent if a release up to 1.1 hosts the share. */
+  missingSeeds?: MissingSeed[]
+}
+
 /** The answers by command. All other commands are answered with null. */
 interface Answers {
-  metrics: Report
+  metrics: ActorReport
   coordinate: NetworkCoordinate | null
   coordinates: (NetworkCoordinate | null)[]
   distances: (number | null)[]

@@ -116,9 +116,13 @@ async function readSearchDomains(): Promise<string[]> {
   return (domains.match(/[^\s.]\S*/g) ?? []).slice(0, MAX_SEARCH_DOMAINS)
 }
 
+export function dnsCodeOf(error: unknown): string | undefined {
+  return error instanceof Error && 'code' in error ? String(error.code) : undefined
+}
+
 /** Whether the name has no address, or none of the family that was asked for. */
 function isMissing(error: unknown): boolean {
-  const code = error instanceof Error && 'code' in error ? error.code : ''
+  const code = dnsCodeOf(error)
   return code === 'ENOTFOUND' || code === 'ENODATA'
 }
 

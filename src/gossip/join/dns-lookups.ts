@@ -8,7 +8,7 @@ import type { ResolvedAddress } from '../../mail/mail.ts'
 import type { Settings } from '../../options/options.ts'
 import type { GossipEnvironment } from '../environment.ts'
 
-type OnResult = (addresses: readonly ResolvedAddress[], error: string) => void
+type OnResult = (addresses: readonly ResolvedAddress[], error: string, code?: string) => void
 
 interface Lookup {
   readonly host: string
@@ -41,12 +41,12 @@ export class DnsLookups {
   }
 
   /** The environment has resolved a name. After the deadline this has no effect. */
-  onResolved(id: number, addresses: readonly ResolvedAddress[], error: string): void {
+  onResolved(id: number, addresses: readonly ResolvedAddress[], error: string, code?: string): void {
     const lookup = this.#inFlight.get(id)
     if (lookup === undefined) return
     this.#inFlight.delete(id)
     this.#startNext()
-    lookup.onResult(addresses, error)
+    lookup.onResult(addresses, error, code)
   }
 
   get wakeAt(): number {

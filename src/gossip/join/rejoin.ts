@@ -116,6 +116,10 @@ export class Rejoin {
     } else for (const seed of seeds) this.#dynamicSeeds.add(seed)
   }
 
+  hasSeed(seed: string): boolean {
+    return this.#seeds.has(seed) || this.#dynamicSeeds.has(seed)
+  }
+
   get connection(): Connection {
     if (this.#context.members.aliveCount > 1) return 'joined'
     return this.#wasJoined || !this.#hasSeeds || this.#isOnlySeed ? 'isolated' : 'joining'
@@ -217,9 +221,7 @@ export class Rejoin {
         seeds,
         oldEvents: this.oldEvents,
         expectedName: (seed, { ip, port }) =>
-          this.#seeds.has(seed) || this.#dynamicSeeds.has(seed)
-            ? this.#leftAddresses.nameAt(ip, port)
-            : this.#remembered.get(seed),
+          this.hasSeed(seed) ? this.#leftAddresses.nameAt(ip, port) : this.#remembered.get(seed),
         askedForName: (seed, address, name, findings) => {
           if (this.#isConfigured(seed)) this.#leftSeedWarnings.onExchange(seed, address, name, findings)
         },

@@ -55,6 +55,8 @@ export interface JoinRequest {
   select?(addresses: readonly ResolvedAddress[]): readonly ResolvedAddress[]
   /** Called for each member that was reached, with its entry for this member. */
   reached?(address: ResolvedAddress, peerEntry: PeerEntry): void
+  /** Called for each dial that has failed, also after `done`. */
+  failed?(seed: string, address: ResolvedAddress): void
   /** Called once, with the outcome of each seed so far. */
   done(outcomes: SeedOutcome[], undialed: UndialedSeeds): void
 }
@@ -231,8 +233,8 @@ export class SeedDialer {
     }
   }
 
-  onResolved(lookup: number, addresses: readonly ResolvedAddress[], error: string): void {
-    this.#lookups.onResolved(lookup, addresses, error)
+  onResolved(lookup: number, addresses: readonly ResolvedAddress[], error: string, code?: string): void {
+    this.#lookups.onResolved(lookup, addresses, error, code)
   }
 
   get wakeAt(): number {
@@ -310,9 +312,10 @@ export class SeedDialer {
       return
     }
     join.resolving += 1
-    this.#lookups.start(seed.host, (addresses, error) => {
+    this.#lookups.start(seed.host, (addresses, error, code) => {
       if (!this.#joins.has(join)) return
       join.resolving -= 1
+      if (code !== undefined) outcome.dnsCode = code
       if (addresses.length === 0) addError(join, outcome, error === '' ? 'the name has no address' : error)
       // Each attempt takes another part of a long list, since its first addresses may all be stale.
       const first = addresses.length > MAX_ADDRESSES ? this.#context.random.below(addresses.length) : 0
@@ -497,6 +500,7 @@ export class SeedDialer {
 
   #fail(join: Join, dial: Dial, error: string, refusal?: Refusal): void {
     dial.state = 'failed'
+    join.request.failed?.(dial.outcomes[0].seed, dial.address)
     const { ip, port } = dial.address
     const tries = dial.attempts > 1 ? ` (${dial.attempts} tries)` : ''
     for (const outcome of dial.outcomes) {

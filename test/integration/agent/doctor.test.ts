@@ -34,7 +34,8 @@ test('accepts a first member whose DNS name is still empty, and reports an outag
   for (const seed of ['empty.test', 'absent.test'])
     assert.match(await afterJoin(seed), /^ok seeds: .*has no address/m)
   dns.behavior = 'silent'
-  assert.match(await afterJoin('empty.test'), /^problem seeds: .*Check DNS/m)
+  // The error's text quotes the name.
+  assert.match(await afterJoin('ENOTFOUND.test'), /^problem seeds: .*Check DNS/m)
 })
 
 test('reports that two members claim one name', async (t) => {

@@ -3,7 +3,7 @@
 import type { SeedOutcome } from '../../../src/errors/joins.ts'
 import type { SerializedError } from '../../../src/errors/serialize.ts'
 import type { Reply } from '../../../src/mail/actor.ts'
-import type { Answer, CommandType, CompletedPing } from '../../../src/mail/commands.ts'
+import type { Answer, CommandType, CompletedPing, MissingSeed } from '../../../src/mail/commands.ts'
 import type { HistoryEntry } from '../../../src/mail/history-entry.ts'
 import type { NetworkCoordinate, PathReport } from '../../../src/mail/network-types.ts'
 import type { HistogramState } from '../../../src/util/histogram.ts'
@@ -43,6 +43,7 @@ export const seedOutcomes = list(
     own: flag,
     error: message,
     refusal: optional(refusal),
+    dnsCode: optional(name),
   }),
   MAX_SEEDS,
 )
@@ -100,7 +101,12 @@ type Answers = { [Type in Exclude<CommandType, 'set-tags'>]: Shape<Answer<Type>>
 }
 
 const ANSWERS: Answers = {
-  metrics: object({ counters: numbers, gauges: numbers, histograms: dictionary(name, histogram, MAX_ITEMS) }),
+  metrics: object({
+    counters: numbers,
+    gauges: numbers,
+    histograms: dictionary(name, histogram, MAX_ITEMS),
+    missingSeeds: optional(list(object<MissingSeed>({ seed: name, address: name }), MAX_SEEDS)),
+  }),
   coordinate: nullable(coordinate),
   coordinates: perName(coordinate),
   distances: perName(float),
