@@ -1,6 +1,7 @@
 /** `stats()`, `metrics()` and `history()`. */
 
 import { type ActorName, InvalidArgument } from '../errors/errors.ts'
+import type { MissingSeed } from '../mail/commands.ts'
 import type { HistoryEntry } from '../mail/history-entry.ts'
 import { withInitialSeries } from '../metrics/initial-series.ts'
 import { type Metric, type MetricLabels, metricsOf } from '../metrics/metrics.ts'
@@ -63,6 +64,10 @@ export class ClusterStats {
   async history(name: string): Promise<HistoryEntry[]> {
     if (typeof name !== 'string') throw new InvalidArgument('history: the name must be a string')
     return await this.#ask('history', { type: 'history', name })
+  }
+
+  async missingSeeds(): Promise<readonly MissingSeed[]> {
+    return (await this.#ask('stats', { type: 'metrics', of: 'gossip' })).missingSeeds ?? []
   }
 
   async metrics(labels: MetricLabels, isShared: boolean): Promise<Metric[]> {

@@ -81,7 +81,8 @@ export class ClusterWatch {
   messaging(): Promise<MessagingRecord> {
     const now = Date.now()
     if (this.#messaging === undefined || now - this.#messaging.at > MESSAGING_TTL_MS) {
-      const record = this.#cluster.metrics().then((metrics) => messagingRecord(metrics, Date.now()))
+      const jobs = this.#cluster[INTERNALS]?.jobSummaries?.() ?? []
+      const record = this.#cluster.metrics().then((metrics) => messagingRecord(metrics, Date.now(), jobs))
       this.#messaging = { at: now, record }
     }
     return this.#messaging.record

@@ -1,8 +1,12 @@
 /** The load of the serving process, from its metrics. */
 import type { HistogramValue, Metric, MetricValue } from '../metrics/metrics.ts'
-import type { MessagingRecord } from './records.ts'
+import type { JobRecord, MessagingRecord } from './records.ts'
 
-export function messagingRecord(metrics: readonly Metric[], now: number): MessagingRecord {
+export function messagingRecord(
+  metrics: readonly Metric[],
+  now: number,
+  jobs: readonly JobRecord[] = [],
+): MessagingRecord {
   const find = (name: string) => metrics.find((metric) => metric.name === `folkmoot.links.${name}`)
   const valuesOf = (name: string): readonly MetricValue[] => {
     const metric = find(name)
@@ -24,5 +28,6 @@ export function messagingRecord(metrics: readonly Metric[], now: number): Messag
       limitBytes: total('memory.limit.bytes'),
       utilization: total('memory.utilization'),
     },
+    ...(jobs.length > 0 && { jobs }),
   }
 }

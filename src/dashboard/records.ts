@@ -72,6 +72,28 @@ export interface MessagingRecord {
   readonly handlerWait: { readonly count: number; readonly sumMs: number }
   /** `utilization` is that of the fullest part of the budget, from 0 to 1. */
   readonly memory: { readonly usedBytes: number; readonly limitBytes: number; readonly utilization: number }
+  /** At most 100 topics, those with findings first. Absent if there are none. */
+  readonly jobs?: readonly JobRecord[]
+}
+
+/** A topic of `requestAny()` that the serving process calls or handles. */
+export interface JobRecord {
+  readonly topic: string
+  /** Null unless the process has sent jobs that are under way. */
+  readonly queue: {
+    readonly waitingJobs: number
+    readonly oldestWaitMs: number
+    readonly usableWorkers: number
+    readonly avoidedWorkers: number
+  } | null
+  /** Null unless the process handles the topic. `limit` is null without `concurrency`. */
+  readonly places: { readonly taken: number; readonly limit: number | null } | null
+  /** Why jobs wait or fail, as `folkmoot doctor` reports it. */
+  readonly findings: readonly {
+    readonly level: 'warning' | 'problem'
+    readonly cause: string
+    readonly text: string
+  }[]
 }
 
 /** A presence that the serving process has opened. Its keys and values are never served. */

@@ -34,7 +34,7 @@ export interface MissingSeed {
 
 export interface ActorReport extends Report {
   /** Only from gossip. Absent if a release up to 1.1 hosts the share. */
-  missingSeeds?: MissingSeed[]
+  missingSeeds?: MissingSeed[] | undefined
 }
 
 /** The answers by command. All other commands are answered with null. */

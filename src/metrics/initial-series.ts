@@ -39,6 +39,7 @@ const COUNTERS: Readonly<Record<ActorName | 'main', readonly MetricName[]>> = {
   main: [
     'links.messages.gaps',
     'links.responses.dropped',
+    'links.topic.jobs.refused{topic=other}',
     ...REFUSALS.map((reason): MetricName => `links.requests.refused{reason=${reason}}`),
     ...Object.keys(REQUEST_FAILURES).map((reason): MetricName => `links.requests.failed{reason=${reason}}`),
   ],

@@ -165,7 +165,9 @@ function publicName(raw: string, labels: Record<string, string>): { name: string
   const open = raw.indexOf('{')
   const bare = open < 0 ? raw : raw.slice(0, open)
   if (open >= 0) {
-    for (const pair of raw.slice(open + 1, -1).split(',')) {
+    const pairs = raw.slice(open + 1, -1)
+    // A topic can contain commas, so it is the only label in its braces.
+    for (const pair of pairs.startsWith('topic=') ? [pairs] : pairs.split(',')) {
       const at = pair.indexOf('=')
       labels[pair.slice(0, at)] = pair.slice(at + 1)
     }

@@ -145,7 +145,66 @@ describe('names the cause for a member that is alone', () => {
   })
 })
 
+describe('hints at seeds that cannot be joined', () => {
+  const hints = async (sim: Simulation, { cluster }: SimulatedProcess) =>
+    (await sim.settled(diagnose(cluster, Date.now)))
+      .filter(({ about }) => about === 'seeds')
+      .map(({ level, text }) => `${level} ${text.split(': if')[0]}`)
+
+  for (const hasOneName of [false, true])
+    test(`in two zones that have never met, with ${hasOneName ? 'one name for both' : 'a seed in each'}`, async (t) => {
+      const names = hasOneName ? ['web.test', 'web.test'] : ['east.test', 'west.test']
+      const sim = await start(t, { nodes: 4, pool: 'apart', options: { seeds: [...new Set(names)] } })
+      const zones = [sim.nodes.slice(0, 2), sim.nodes.slice(2)]
+      const seeds = zones.map(([first]) => first)
+      sim.partition(zones[0])
+      for (const [i, name] of names.entries())
+        sim.names.set(name, (hasOneName ? seeds : [seeds[i]]).map(ipOf))
+      await sim.advance('2m')
+      for (const [i, zone] of zones.entries())
+        for (const node of zone)
+          assert.deepEqual(await hints(sim, node), [
+            `ok cannot join ${names[1 - i]} (${seeds[1 - i].address})`,
+          ])
+      sim.heal()
+      await sim.advance('3m')
+      for (const node of sim.nodes) assert.deepEqual(await hints(sim, node), [])
+    })
+
+  test('until DNS no longer lists them, and never at the seed of a failed join()', async (t) => {
+    const sim = await start(t, { nodes: 2, options: { seeds: ['web.test'] } })
+    const [one] = sim.nodes
+    await sim.advance('2m')
+    assert.deepEqual(await hints(sim, one), ['ok cannot join web.test'])
+    sim.names.set('web.test', ['127.0.0.99'])
+    await sim.advance('2m')
+    assert.deepEqual(await hints(sim, one), [`ok cannot join web.test (${NOBODY})`])
+    sim.names.set('web.test', sim.nodes.map(ipOf))
+    await sim.advance('2m')
+    assert.deepEqual(await hints(sim, one), [])
+    await sim.settled(assert.rejects(one.cluster.join([NOBODY]), { code: 'ERR_JOIN_FAILED' }))
+    assert.deepEqual(await hints(sim, one), [])
+  })
+
+  test('with at most five names', async (t) => {
+    const seeds = [90, 91, 92, 93, 94, 95].map((host) => `127.0.0.${host}:7946`)
+    const sim = await start(t, { nodes: 2, options: { seeds } })
+    await sim.advance('10m')
+    assert.match(`${await hints(sim, sim.nodes[0])}`, /^ok cannot join( 127[\d.:]+,?){5} and others$/)
+  })
+})
+
 describe('names', () => {
+  test('the command that ends the report of a replaced member', async (t) => {
+    const sim = await start(t)
+    const [one, replaced] = sim.nodes
+    replaced.kill()
+    await sim.until(() => one.cluster.member(replaced.name)?.status === 'failed')
+    assert.match(await doctor(sim, one), /^problem .*replaced.*folkmoot force-leave/)
+    await sim.settled(one.cluster.forceLeave(replaced.name))
+    assert.equal(await doctor(sim, one), '')
+  })
+
   test('the key on both sides, if two members with a wrong key have joined each other', async (t) => {
     const sim = await start(t, { nodes: 2, pool: 'apart', options: { seeds: ['web.test'] } })
     await sim.start(2, { encryptionKeys: [OTHER] })

@@ -209,6 +209,7 @@ const LINK_LAYERS = [
   ['frames'],
   ['connection'],
   ['sending', 'receiving'],
+  ['monitoring'],
   ['extra-room.ts', 'ending.ts', 'warm-up.ts'],
   ['links.ts'],
 ]
@@ -363,7 +364,7 @@ const SHARED = new Set([
   'supportsLinks',
   'STALL_TAG',
   'Mismatch',
-  'ACCEPTS_PLAINTEXT',
+  'INTERNALS',
 ])
 
 const buildsOnPublicNames: Rule = ({ path, tree }) =>

@@ -48,6 +48,7 @@ export function surroundings(changes: Partial<LinkEnvironment> = {}) {
     keepTicking: () => undefined,
     topicsChanged: () => undefined,
     beforeResponse: () => undefined,
+    jobRefused: () => undefined,
     onBacklogs: () => undefined,
   })
   const turn = (ms = 0): void => {

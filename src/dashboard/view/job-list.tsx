@@ -1,0 +1,61 @@
+/** The job topics of the serving process, and why their jobs wait or fail. It shows nothing if there are none. */
+import { durationText } from '../page/durations.ts'
+import type { JobRecord } from '../records.ts'
+import { Name } from './texts.tsx'
+
+const MAX_SHOWN_CHARS = { topic: 64, finding: 400 } as const
+
+export function JobList({ jobs }: { jobs: readonly JobRecord[] }) {
+  if (jobs.length === 0) return null
+  return (
+    <section class="card jobs" aria-label="Jobs">
+      <table>
+        <thead>
+          <tr>
+            <th scope="col">Jobs</th>
+            <th scope="col">Waiting</th>
+            <th scope="col">Longest wait</th>
+            <th scope="col">Workers</th>
+            <th scope="col">Places taken</th>
+          </tr>
+        </thead>
+        {jobs.map((job) => (
+          <TopicRows key={job.topic} {...job} />
+        ))}
+      </table>
+    </section>
+  )
+}
+
+function TopicRows({ topic, queue, places, findings }: JobRecord) {
+  return (
+    <tbody>
+      <tr>
+        <th scope="row">
+          <Name text={topic} limit={MAX_SHOWN_CHARS.topic} />
+        </th>
+        <td>{queue?.waitingJobs.toLocaleString() ?? '–'}</td>
+        <td>{queue?.waitingJobs ? waitText(queue.oldestWaitMs) : '–'}</td>
+        <td>
+          {queue?.usableWorkers ?? '–'}
+          {queue?.avoidedWorkers ? `, and ${queue.avoidedWorkers} avoided` : ''}
+        </td>
+        <td>
+          {places?.taken ?? '–'}
+          {places?.limit ? ` of ${places.limit}` : ''}
+        </td>
+      </tr>
+      {findings.map(({ level, cause, text }) => (
+        <tr key={text} data-level={level}>
+          <td colSpan={5}>
+            <strong>{cause}:</strong> <Name text={text} limit={MAX_SHOWN_CHARS.finding} />
+          </td>
+        </tr>
+      ))}
+    </tbody>
+  )
+}
+
+function waitText(milliseconds: number): string {
+  return milliseconds < 1_000 ? `${milliseconds} ms` : durationText(milliseconds)
+}

@@ -1,0 +1,109 @@
+/** Says why the jobs of a topic wait or fail. `folkmoot doctor` and the dashboard print the same findings. */
+import type { TopicJobs } from '../sending/job-queues.ts'
+
+/** A shorter wait is normal during a burst, and while a worker restarts. */
+export const LONG_WAIT_MS = 10_000
+/** A few invalid jobs in a row also make a healthy worker throw, so fewer failures are only a warning. */
+const BROKEN_WORKER_FAILURES = 10
+const MAX_NAMED_WORKERS = 3
+
+export const NO_WORKER_ADVICE = 'Check the topic and the filter, and that the workers are ready and reachable'
+export const HUNG_ADVICE = 'Restart the worker, and make its handler stop when message.signal aborts'
+
+/** A job that has failed without having found a place. */
+export interface JobRefusal {
+  readonly reason: 'full' | 'no-subscriber'
+  /** The explanation in its error. */
+  readonly detail: string
+  readonly at: number
+}
+
+export interface PlaceCounts {
+  readonly taken: number
+  /** Infinity without `concurrency`. */
+  readonly limit: number
+  /** Those of the taken places whose handlers hang. */
+  readonly hung: number
+  readonly hasHadJobs: boolean
+}
+
+/** The jobs of one topic in this process, which may be their caller, their worker or both. */
+export interface JobTopic {
+  readonly topic: string
+  readonly hungWorkers?: readonly string[]
+  readonly queue?: TopicJobs
+  /** The last one, for a minute. */
+  readonly refusal?: JobRefusal
+  readonly places?: PlaceCounts
+}
+
+export interface JobFinding {
+  readonly cause: 'no worker' | 'all busy' | 'failing worker' | 'hung handlers'
+  /** A queue whose jobs only wait for busy workers is never a problem. */
+  readonly level: 'warning' | 'problem'
+  readonly text: string
+}
+
+export function findingsOf(topic: JobTopic, now: number): JobFinding[] {
+  return [...ownHandlerFindings(topic), ...failureFindings(topic), ...waitFindings(topic, now)]
+}
+
+function ownHandlerFindings({ places }: JobTopic): JobFinding[] {
+  if (!places?.hung) return []
+  const { hung, limit } = places
+  const share = Number.isFinite(limit) ? `${hung} of ${limit}` : hung
+  const text = `${share} place(s) of this worker are kept by calls whose signals aborted over 30 s ago. ${HUNG_ADVICE}`
+  return [{ cause: 'hung handlers', level: hung >= limit ? 'problem' : 'warning', text }]
+}
+
+function failureFindings({ queue }: JobTopic): JobFinding[] {
+  const workers = queue?.failingWorkers.toSorted((a, b) => b.failures - a.failures) ?? []
+  if (workers.length === 0) return []
+  const [{ failures, lastError }] = workers
+  const text = `jobs keep failing on ${listOf(workers.map(({ name }) => name))} (${failures} in a row). The last error: ${lastError}`
+  return [
+    { cause: 'failing worker', level: failures >= BROKEN_WORKER_FAILURES ? 'problem' : 'warning', text },
+  ]
+}
+
+/** With a short timeout or `maxWait`, no job gets old, and only the refusals show the incident. */
+function waitFindings({ queue, refusal, hungWorkers = [] }: JobTopic, now: number): JobFinding[] {
+  const symptoms = [
+    ...(queue?.waitingJobs
+      ? [`${queue.waitingJobs} job(s) wait, the oldest for ${seconds(queue.oldestWaitMs)}`]
+      : []),
+    ...(refusal ? [`a job failed ${seconds(now - refusal.at)} ago`] : []),
+  ].join(', and ')
+  const isLong = (queue?.oldestWaitMs ?? 0) >= LONG_WAIT_MS
+  const level = refusal === undefined ? 'warning' : 'problem'
+  if ((queue !== undefined && waitsWithoutWorker(queue)) || refusal?.reason === 'no-subscriber')
+    return [
+      { cause: 'no worker', level: isLong ? 'problem' : level, text: `${symptoms}. ${NO_WORKER_ADVICE}` },
+    ]
+  if (hungWorkers.length > 0) {
+    const text = `they keep places on ${listOf(hungWorkers)}${symptoms && `; ${symptoms}`}. ${HUNG_ADVICE}`
+    return [{ cause: 'hung handlers', level, text }]
+  }
+  if (refusal !== undefined) return [{ cause: 'all busy', level, text: `${symptoms}: ${refusal.detail}` }]
+  const text = `${symptoms}. Unless this is a batch, add workers`
+  return isLong ? [{ cause: 'all busy', level, text }] : []
+}
+
+export function waitsWithoutWorker({
+  waitingJobs,
+  oldestWaitMs,
+  usableWorkers,
+  isConnecting,
+}: TopicJobs): boolean {
+  return waitingJobs > 0 && usableWorkers === 0 && (!isConnecting || oldestWaitMs >= LONG_WAIT_MS)
+}
+
+function listOf(workers: readonly string[]): string {
+  const names = [...new Set(workers)]
+  const more = names.length - MAX_NAMED_WORKERS
+  return names.slice(0, MAX_NAMED_WORKERS).join(', ') + (more > 0 ? ` and ${more} more` : '')
+}
+
+function seconds(milliseconds: number): string {
+  return `${Math.floor(milliseconds / 1_000)} s`
+}

@@ -1,0 +1,256 @@
+/** What an operator sees of jobs in the log, in `doctor` and in the metrics. */
+import assert from 'node:assert/strict'
+import { describe, type TestContext, test } from 'node:test'
+import type { MessageHandler, RequestAnyOptions } from 'folkmoot'
+import { type SimulatedProcess, simulate } from 'folkmoot/simulator'
+import { diagnose } from '../../../src/agent/commands/doctor.ts'
+
+type Options = RequestAnyOptions & { stream?: boolean }
+
+const lasting = (ms: number) => () => new Promise<void>((resolve) => setTimeout(resolve, ms))
+const hang = () => new Promise<never>(() => undefined)
+const fail = () => Promise.reject(new Error('모델 서버 is down'))
+const ignore = () => undefined
+
+/** A caller, and a worker with two places for each handler. */
+async function start(t: TestContext, ...handlers: MessageHandler[]) {
+  const warnings: string[] = []
+  const warn = (text: string) => void (text.includes('topic') && warnings.push(text))
+  const logger = { debug: ignore, info: ignore, warn, error: warn }
+  const sim = await simulate({ nodes: 1 + handlers.length, options: { logger } })
+  t.after(() => sim.end())
+  const [caller, ...workers] = sim.nodes
+  const subscriptions = workers.map(({ cluster }, i) =>
+    cluster.subscribe('render', handlers[i], { concurrency: 2 }),
+  )
+  const send = (topic: string, options: Options = {}) =>
+    void caller.cluster.requestAny(topic, '', options).catch(ignore)
+  const keepSending = (topic: string, everyMs: number, options = (): Options => ({})) => {
+    const timer = setInterval(() => send(topic, options()), everyMs)
+    return () => clearInterval(timer)
+  }
+  const doctor = async ({ cluster }: SimulatedProcess = caller) =>
+    (await sim.settled(diagnose(cluster, Date.now)))
+      .filter(({ about }) => about === 'jobs')
+      .map(({ level, text }) => `${level} ${text}`)
+      .join('\n')
+  const metric = async (name: string, { cluster }: SimulatedProcess = caller) => {
+    const found = (await sim.settled(cluster.metrics())).find(
+      (one) => one.name === `folkmoot.links.topic.${name}`,
+    )
+    assert.ok(found !== undefined && found.type !== 'histogram', name)
+    return Object.fromEntries(found.values.map(({ labels, value }) => [labels.topic, value]))
+  }
+  const count = (pattern: RegExp) => warnings.filter((text) => pattern.test(text)).length
+  return { sim, caller, workers, subscriptions, warnings, send, keepSending, doctor, metric, count }
+}
+
+const LIMITS: [string, Options][] = [
+  ['the default timeout', {}],
+  ['maxWait', { maxWait: 200, timeout: 20_000 }],
+  ['streams', { stream: true }],
+]
+
+for (const [what, options] of LIMITS)
+  describe(`with ${what}, names`, () => {
+    test('too few workers, until a minute after the last failure', async (t) => {
+      const { sim, keepSending, doctor, metric, warnings } = await start(t, lasting(1_000))
+      const stop = keepSending('render', 200, () => options)
+      await sim.advance('30s')
+      assert.match(await doctor(), /^problem topic "render": all busy: .*failed [01] s ago.*Add workers.*$/)
+      assert.match(warnings.join('\n'), /^jobs of topic "render" .*all workers were busy.*$/)
+      assert.ok((await metric('jobs.refused')).render > 50)
+      stop()
+      await sim.advance('70s')
+      assert.equal(await doctor(), '')
+    })
+
+    for (const everyMs of [500, 17_000]) {
+      test(`a misspelled topic that gets a job every ${everyMs} ms`, async (t) => {
+        const { sim, keepSending, doctor, warnings } = await start(t, ignore)
+        keepSending('rendr', everyMs, () => options)
+        await sim.advance('1m')
+        assert.match(await doctor(), /^problem topic "rendr": no worker: .*$/)
+        assert.match(warnings.join('\n'), /^jobs of topic "rendr" .*no worker subscribes.*$/)
+      })
+
+      test(`hung handlers that get a job every ${everyMs} ms, on both sides`, async (t) => {
+        const { sim, workers, keepSending, doctor, metric, count } = await start(t, hang)
+        const [worker] = workers
+        keepSending('render', everyMs, () => options)
+        await sim.advance('110s')
+        assert.match(
+          await doctor(),
+          new RegExp(`^problem topic "render": hung handlers: .* on ${worker.name};.*$`),
+        )
+        assert.match(await doctor(worker), /^problem topic "render": hung handlers: 2 of 2 place.*$/)
+        assert.equal(count(/^a handler of topic "render" hangs/), 1)
+        assert.equal(count(/^jobs of topic "render" .*handlers hang on/), 1)
+        assert.equal((await metric('places.hung', worker)).render, 2)
+        assert.equal((await metric('places.taken', worker)).render, 2)
+      })
+    }
+  })
+
+describe('names a misspelled topic', () => {
+  test('long before a long timeout', async (t) => {
+    const { sim, send, doctor, count } = await start(t, ignore)
+    send('rendr', { timeout: 600_000 })
+    assert.match(await doctor(), /^warning topic "rendr": no worker: 1 job/)
+    await sim.advance('20s')
+    assert.match(await doctor(), /^problem topic "rendr": no worker: 1 job.* for 2\d s\./)
+    assert.equal(count(/"rendr" wait, but no worker/), 1)
+  })
+
+  test('whose jobs are cancelled before they fail', async (t) => {
+    const { sim, keepSending, doctor, count } = await start(t, ignore)
+    keepSending('rendr', 500, () => {
+      const controller = new AbortController()
+      setTimeout(() => controller.abort(), 2_000)
+      return { signal: controller.signal }
+    })
+    await sim.advance('1m')
+    assert.match(await doctor(), /"rendr": no worker/)
+    assert.equal(count(/"rendr" wait, but no worker/), 1)
+  })
+})
+
+describe('names a failing worker', () => {
+  test('until it has recovered', async (t) => {
+    let isDown = true
+    const { sim, workers, keepSending, doctor, metric } = await start(t, () => isDown && fail(), lasting(50))
+    keepSending('render', 100)
+    await sim.advance('1m')
+    assert.match(
+      await doctor(),
+      new RegExp(`^problem topic "render": failing worker: .* on ${workers[0].name} \\(.*모델 서버 is down$`),
+    )
+    assert.equal((await metric('workers.avoided')).render, 1)
+    assert.equal((await metric('workers.usable')).render, 1)
+    isDown = false
+    await sim.advance('30s')
+    assert.match(await doctor(), /^ok /)
+    assert.equal((await metric('workers.avoided')).render, 0)
+  })
+
+  test('if all fail, and only warns after a few failures', async (t) => {
+    const { sim, send, doctor } = await start(t, fail, fail, fail, fail)
+    for (const level of ['warning', 'problem']) {
+      for (let job = 0; job < 28; job++) {
+        send('render', { name: sim.nodes[1 + (job % 4)].name })
+        await sim.advance(100)
+      }
+      assert.match(await doctor(), new RegExp(`^${level} .*failing worker: .* and 1 more`))
+    }
+  })
+})
+
+describe('a hung handler', () => {
+  for (const end of ['finishes', 'is unsubscribed'])
+    test(`is reported from 30 s after its abort until it ${end}`, async (t) => {
+      const rig = await start(t, (message) => message.text() === 'bad' && lasting(60_000)())
+      const { sim, caller, workers, subscriptions, keepSending, doctor, warnings } = rig
+      caller.cluster.requestAny('render', 'bad').catch(ignore)
+      keepSending('render', 250)
+      await sim.advance('30s')
+      assert.equal(await doctor(workers[0]), 'ok 0 waiting and 1 running in this process')
+      assert.deepEqual(warnings, [])
+      await sim.advance('5s')
+      assert.match(await doctor(workers[0]), /^warning .*hung handlers: 1 of 2/)
+      assert.match(await doctor(), /^warning .*hung handlers/)
+      if (end === 'finishes') await sim.advance('25s')
+      else {
+        workers[0].cluster.subscribe('render', lasting(1), { concurrency: 2 })
+        subscriptions[0].close()
+      }
+      assert.match(await doctor(workers[0]), /^ok /)
+      assert.match(await doctor(), /^ok /)
+    })
+
+  test('of a stream is reported after its caller has crashed, also to a new caller', async (t) => {
+    const { sim, caller, send, doctor, count } = await start(t, async function* () {
+      yield 'first'
+      await hang()
+    })
+    const read = async () => {
+      for await (const _ of await caller.cluster.requestAny('render', '', { stream: true }));
+    }
+    for (let job = 0; job < 2; job++) read().catch(ignore)
+    await sim.advance('2m')
+    assert.equal(count(/hangs/), 0)
+    caller.kill()
+    await sim.advance('1m')
+    assert.equal(count(/hangs/), 1)
+    await caller.restart()
+    await sim.until(() => sim.isOneView)
+    send('render')
+    assert.match(await doctor(), /hung handlers/)
+  })
+})
+
+describe('reports no problem', () => {
+  test('during a batch of long jobs without a timeout', async (t) => {
+    const { sim, workers, send, doctor, metric, warnings } = await start(t, lasting(60_000))
+    assert.equal(await doctor(workers[0]), '')
+    assert.deepEqual(await metric('places.limit', workers[0]), { other: 0, render: 2 })
+    for (let job = 0; job < 8; job++) send('render', { timeout: Number.POSITIVE_INFINITY })
+    assert.equal(await doctor(), 'ok 6 waiting and 0 running in this process')
+    await sim.advance('100s')
+    assert.match(await doctor(), /^warning topic "render": all busy: 4 job.*$/)
+    assert.equal((await metric('jobs.waiting')).render, 4)
+    assert.equal(Math.floor((await metric('jobs.age')).render / 10_000), 10)
+    await sim.advance('3m')
+    for (const name of ['jobs.waiting', 'jobs.age', 'jobs.refused'])
+      assert.equal((await metric(name)).render, 0)
+    assert.equal((await metric('workers.usable')).render, undefined)
+    assert.equal((await metric('places.taken', workers[0])).render, 0)
+    assert.deepEqual(warnings, [])
+  })
+
+  test('while the only worker restarts within the timeout', async (t) => {
+    const { sim, workers, keepSending, doctor, warnings } = await start(t, lasting(50))
+    const [worker] = workers
+    keepSending('render', 200, () => ({ timeout: 30_000 }))
+    for (let round = 0; round < 3; round++) {
+      await sim.advance('21s')
+      await sim.settled(worker.cluster.drain())
+      worker.kill()
+      assert.doesNotMatch(await doctor(), /problem/)
+      await worker.restart()
+      worker.cluster.subscribe('render', lasting(50), { concurrency: 2 })
+    }
+    assert.deepEqual(warnings, [])
+  })
+})
+
+describe('with many topics', () => {
+  test('caps the series, the findings and the warnings, and lists problems first', async (t) => {
+    const { sim, send, doctor, metric, warnings } = await start(t)
+    for (let i = 0; i < 130; i++) send(`방,a=${i}}`, { timeout: 9_000 })
+    send('힣', { timeout: 100 })
+    await sim.advance('1s')
+    const waiting = await metric('jobs.waiting')
+    assert.equal(waiting['방,a=0}'], 1)
+    assert.equal(waiting.other, 31)
+    assert.ok((await metric('jobs.age')).other < 2_000)
+    const lines = (await doctor()).split('\n')
+    assert.equal(lines.length, 100)
+    assert.match(lines[0], /^problem topic "힣"/)
+    await sim.advance('10s')
+    assert.equal(Object.keys(await metric('jobs.refused')).length, 101)
+    assert.equal(warnings.length, 10)
+  })
+
+  test('keeps labels for those that get jobs, also without concurrency', async (t) => {
+    const { sim, workers, send, metric } = await start(t, ignore)
+    const [worker] = workers
+    worker.cluster.subscribe('news', ignore)
+    for (let i = 0; i < 200; i++) worker.cluster.subscribe(`room ${i}`, ignore, { concurrency: 1 })
+    assert.equal((await metric('places.limit', worker)).other, 151)
+    worker.cluster.subscribe('late', lasting(3_000))
+    send('late')
+    await sim.advance('1s')
+    assert.equal((await metric('places.taken', worker)).late, 1)
+    assert.equal((await metric('places.limit', worker)).late, undefined)
+  })
+})
