@@ -23,7 +23,7 @@ async function start(t: TestContext, ...handlers: MessageHandler[]) {
   const subscriptions = workers.map(({ cluster }, i) =>
     cluster.subscribe('render', handlers[i], { concurrency: 2 }),
   )
-  const send = (topic: string, options: Options = {}) =>
+  const send = (topic: string, options: RequestAnyOptions = {}) =>
     void caller.cluster.requestAny(topic, '', options).catch(ignore)
   const keepSending = (topic: string, everyMs: number, options = (): Options => ({})) => {
     const timer = setInterval(() => send(topic, options()), everyMs)
