@@ -111,3 +111,11 @@ test('the requests of presence do not hold a drain', async (t) => {
   assert.equal(polls, 1)
   assert.ok((await stop(60_000)) < IDLE_DRAIN_MS)
 })
+
+test('the warm-up of a link to a blocked member does not hold a drain', async (t) => {
+  const { sim, caller, stop } = await scene(t)
+  sim.nodes[1].block()
+  void outcomeOf(caller.warmUp({ timeout: 18_000 }))
+  // The blocked member does not confirm the drain either, which takes 5 s.
+  assert.ok((await stop()) < 5_000 + IDLE_DRAIN_MS)
+})

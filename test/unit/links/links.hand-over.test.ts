@@ -175,3 +175,14 @@ for (const [end, peer] of [
     await world.run(3_000)
     assert.equal(signals[1].aborted, true)
   })
+
+test('without keys, the request of a member that has left outlasts the keys that a new host process sends', async () => {
+  const world = new LinkWorld()
+  const [caller, worker] = [world.add('caller'), world.add('workers', { share: 'test' })]
+  worker.subscribe('job', () => world.sleep(JOB_MS).then(() => 'done'))
+  const reply = caller.request('workers', 'job', '', { timeout: 2 * JOB_MS })
+  await world.run(2_000)
+  world.list('caller', 'left')
+  worker.links.receive({ type: 'link-keys', keys: [] })
+  assert.deepEqual(await tally(world, [reply]), { done: 1 })
+})
