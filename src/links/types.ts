@@ -46,6 +46,7 @@ export interface Message extends Payload {
 /**
  * The return value is the response to a request: a `Sendable` or nothing, or a promise of
  * these. For a caller with `stream: true`, it can be an async iterable of them.
+ * A `Reply` or a `ReplyStream` that the handler has received is passed on.
  * For a published message, a returned promise only counts for backpressure and `drain()`.
  */
 export type MessageHandler = (message: Message) => unknown
@@ -134,14 +135,19 @@ export interface StreamOption<Stream = true> {
 
 /**
  * The items of the async iterable that a handler has returned, once and in order. A loop ends normally only
- * if the stream is complete. Otherwise it yields what has arrived, and throws RequestFailed or the signal's reason.
+ * if the stream is complete. After a failure, it yields what has arrived, and throws RequestFailed. After an
+ * abort, the next read throws the signal's reason. A character that is cut between parts belongs to the
+ * `text()` of the part in which it ends.
  */
 export interface ReplyStream<Part = Reply> extends AsyncIterableIterator<Part> {
   /** The name of the member that responds. */
   readonly from: string
   /** Cancels the request, discards the unread parts, and ends a pending `next()`. */
   return(): Promise<IteratorResult<Part>>
-  /** Calls `return()` at the end of an `await using` block. */
+  /**
+   * Cancels the request at the end of an `await using` block. Pending and later reads throw
+   * InvalidArgument, unless a loop or `return()` has already ended the stream.
+   */
   [Symbol.asyncDispose](): Promise<void>
 }
 

@@ -26,7 +26,11 @@ export function validatedStream<Part>(
     },
     return: () => parts.return().then(() => DONE),
     [Symbol.asyncIterator]: () => validated,
-    [Symbol.asyncDispose]: () => parts[Symbol.asyncDispose](),
+    [Symbol.asyncDispose]: () => {
+      // A pending read rejects now, and the block that has ended no longer awaits it.
+      last?.catch(() => undefined)
+      return parts[Symbol.asyncDispose]()
+    },
   }
   return validated
 }

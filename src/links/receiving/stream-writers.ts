@@ -1,7 +1,7 @@
 /**
  * Sends the items of handlers' iterables to one caller, each as a `chunk` frame.
  *
- * An iterable is read only while its stream's window has room, so a slow reader delays only its own
+ * An iterable is read only while its stream has credit from the caller, so a slow reader delays only its own
  * stream. A stream is one long call of its handler, and the empty response of that call completes it.
  */
 import { isAsyncIterable, openSource, type Source } from '../../util/async-iterable.ts'
@@ -15,7 +15,8 @@ import {
   FRAME,
   FRAME_COST_BYTES,
   type Frame,
-  STREAM_WINDOW_BYTES,
+  initialStreamWindowOf,
+  MAX_STREAM_WINDOW_BYTES,
 } from '../frames/protocol.ts'
 import type { Call } from './call.ts'
 import { TIME_SLICE_MS } from './turn-budget.ts'
@@ -28,15 +29,16 @@ export interface StreamLink {
   /** Throws if the value cannot be sent. */
   encodeReply(type: number, call: Call, value: unknown): Outgoing
   sendChunk(chunk: Outgoing): void
+  supports(feature: 'streamWindows'): boolean
   onViolation(reason: string): void
 }
 
 interface Writer {
   readonly call: Call
   readonly source: Source
-  /** The cost of the chunks that the caller has not read. */
-  unreadBytes: number
-  /** Ends its wait for its window, or for its turn. */
+  /** What it may still send. Its last part can overdraw it. */
+  creditBytes: number
+  /** Ends its wait for credit, or for its turn. */
   resume: (() => void) | undefined
   stop(): void
 }
@@ -71,8 +73,9 @@ export class StreamWriters {
     if (payload.length !== 4) return this.#link.onViolation('a read frame has a wrong length')
     const writer = this.#writers.get(number)
     if (writer === undefined) return
-    writer.unreadBytes -= new DataView(payload.buffer, payload.byteOffset).getUint32(0)
-    if (writer.unreadBytes < 0) this.#link.onViolation('the peer has read more of a stream than was sent')
+    writer.creditBytes += new DataView(payload.buffer, payload.byteOffset).getUint32(0)
+    if (writer.creditBytes > MAX_STREAM_WINDOW_BYTES)
+      this.#link.onViolation('the peer has granted a stream too much credit')
     else if (!this.#turns.get(writer.call.frame.topic)?.has(writer)) writer.resume?.()
   }
 
@@ -95,7 +98,8 @@ export class StreamWriters {
   /** Settles when the iterable has ended or is closed, even if one of its reads never settles. */
   async #start(call: Call, source: Source): Promise<void> {
     const stopped = deferred()
-    const writer: Writer = { call, source, unreadBytes: 0, resume: undefined, stop: stopped.resolve }
+    const creditBytes = initialStreamWindowOf(this.#link)
+    const writer: Writer = { call, source, creditBytes, resume: undefined, stop: stopped.resolve }
     this.#writers.set(call.frame.number, writer)
     try {
       await Promise.race([stopped.promise, this.#pump(writer)])
@@ -112,14 +116,14 @@ export class StreamWriters {
   async #pump(writer: Writer): Promise<void> {
     const { call, source } = writer
     while (!call.isAborted) {
-      if (writer.unreadBytes >= STREAM_WINDOW_BYTES) {
+      if (writer.creditBytes <= 0) {
         await pause(writer)
         continue
       }
       const { done, value } = await source.next()
       if (done || call.isAborted) return
       const chunk = this.#link.encodeReply(FRAME.chunk, call, value)
-      writer.unreadBytes += chunk.cost - FRAME_COST_BYTES + CHUNK_COST_BYTES
+      writer.creditBytes -= chunk.cost - FRAME_COST_BYTES + CHUNK_COST_BYTES
       if (this.#maySend(chunk.topic)) this.#link.sendChunk(chunk)
       else if (this.#context.memory.responses.isFull && this.isCongested(chunk.topic))
         this.#link.responses.drop(chunk)

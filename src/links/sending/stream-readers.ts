@@ -1,16 +1,20 @@
 /** The caller's end of streamed responses: the parts that have arrived, until the application reads them. */
+import { InvalidArgument } from '../../errors/errors.ts'
 import { RequestFailed } from '../../errors/links.ts'
 import { DONE } from '../../util/async-iterable.ts'
 import { Fifo } from '../../util/fifo.ts'
 import { NEVER } from '../../util/time.ts'
 import type { LinkContext } from '../context.ts'
-import { CHUNK_COST_BYTES, FRAME, type Frame, STREAM_WINDOW_BYTES } from '../frames/protocol.ts'
+import { CHUNK_COST_BYTES, FRAME, type Frame, initialStreamWindowOf } from '../frames/protocol.ts'
 import type { Reply, ReplyStream } from '../types.ts'
-import { type PartSink, type Request, replyOf } from './request.ts'
+import type { PartSink, Request } from './request.ts'
+import { StreamText } from './stream-text.ts'
+import { StreamWindow, type WindowPool } from './stream-window.ts'
 
 /** The garbage collector may never find a dropped stream in an idle process, so reading must begin in time. */
 const MAX_UNREAD_MS = 60_000
-const CONFIRMED_BYTES = STREAM_WINDOW_BYTES / 4
+const DISPOSED =
+  'stream: it was disposed before it was read to its end. Do not declare a stream with `await using` if it is read after that block'
 
 /** It has the property `error` if the stream has failed. The reason of a signal can be any value. */
 export interface StreamEnd {
@@ -22,17 +26,39 @@ interface Settlers<Value> {
   reject(error: unknown): void
 }
 
+/** A call of `next()`. */
+class Read {
+  /** A stream must not be collected while a read waits. */
+  readonly stream: Parts
+  readonly promise: Promise<IteratorResult<Reply>>
+  declare resolve: (result: IteratorResult<Reply>) => void
+  declare reject: (error: unknown) => void
+
+  constructor(stream: Parts) {
+    this.stream = stream
+    this.promise = new Promise((resolve, reject) => {
+      this.resolve = resolve
+      this.reject = reject
+    })
+  }
+}
+
 /** The streams of a process, and the memory that they share. */
 export class StreamReaders {
   readonly context: LinkContext
   /** Those that are running, or have unread parts. */
   readonly open = new Set<PartReader>()
+  readonly windows: WindowPool
 
   constructor(context: LinkContext) {
     this.context = context
+    this.windows = { memory: context.memory, reservedBytes: 0 }
   }
 
-  /** If the memory is used up, the streams with the most unread parts fail, those unread for longest first. */
+  /**
+   * The last bound on memory, for very many streams and for workers of Folkmoot 1.1. The streams with
+   * the most unread parts fail, those unread for longest first.
+   */
   makeRoom(): void {
     const { memory } = this.context
     const maxBytes = memory.parts.maxBytes / (memory.isFull ? 4 : 1)
@@ -58,16 +84,19 @@ export class PartReader implements PartSink {
   readonly request: Request
   readonly hasTimeout: boolean
   readonly #all: StreamReaders
-  readonly #parts = new Fifo<{ readonly reply: Reply; readonly cost: number }>()
-  /** Each refers to its stream, which must not be collected while a read waits. */
-  readonly #reads = new Fifo<Settlers<IteratorResult<Reply>> & { readonly stream: Parts }>()
+  readonly #parts = new Fifo<Frame>()
+  readonly #text = new StreamText()
+  readonly #reads = new Fifo<Read>()
   /** Dropped at the first part, since it refers to the stream through the promise. */
   #call: Settlers<ReplyStream> | undefined
-  /** The cost of the parts that were read since the last `read` frame. */
-  #unconfirmedBytes = 0
+  /** Created by the first part, since a job can change its worker until then. */
+  #window: StreamWindow | undefined
   /** When a stream that nobody reads is discarded. */
   #expiresAt = NEVER
+  /** How the request has ended. The application gets it after the unread parts. */
   #end: StreamEnd | undefined
+  /** What every further read gets. */
+  #outcome: StreamEnd | undefined
   #onEnd: ((end: StreamEnd) => void) | undefined
 
   constructor(all: StreamReaders, request: Request, hasTimeout: boolean, call: Settlers<ReplyStream>) {
@@ -84,12 +113,15 @@ export class PartReader implements PartSink {
 
   /** Whether a drain has nothing to wait for. The reader of a failed stream may be gone. */
   get isDone(): boolean {
-    return this.#end !== undefined && (this.bytes === 0 || 'error' in this.#end)
+    return this.#end !== undefined && (this.bytes === 0 || 'error' in this.#end || this.#isAborted)
   }
 
   onChunk(frame: Frame): boolean {
-    if (this.bytes + this.#unconfirmedBytes >= STREAM_WINDOW_BYTES) return false
+    const { carrier } = this.request
+    this.#window ??= carrier && new StreamWindow(this.#all.windows, initialStreamWindowOf(carrier))
+    if (!this.#window?.onArrived(costOf(frame))) return false
     this.#add(frame)
+    this.#renewWindow()
     return true
   }
 
@@ -103,6 +135,7 @@ export class PartReader implements PartSink {
     this.#call?.reject(error)
     this.#expiresAt = this.#all.context.environment.now() + MAX_UNREAD_MS
     this.#finish({ error })
+    this.#closeIfAborted()
   }
 
   whenEnded(listener: (end: StreamEnd) => void): void {
@@ -111,36 +144,48 @@ export class PartReader implements PartSink {
   }
 
   read(stream: Parts): Promise<IteratorResult<Reply>> {
-    const part = this.#parts.shift()
-    const end = this.#end
     this.idleTicks = 0
     this.#expiresAt = NEVER
-    if (part !== undefined) {
-      this.#count(-part.cost)
-      this.#confirm(part.cost)
-      return Promise.resolve({ done: false, value: part.reply })
-    }
-    if (end === undefined)
-      return new Promise((resolve, reject) => this.#reads.push({ resolve, reject, stream }))
-    return 'error' in end ? Promise.reject(end.error) : Promise.resolve(DONE)
+    this.#closeIfAborted()
+    const read = new Read(stream)
+    const frame = this.#parts.shift()
+    if (frame !== undefined) {
+      this.#count(-costOf(frame))
+      this.#deliver(frame, read)
+    } else if (this.#end === undefined) this.#reads.push(read)
+    else this.#deliverEnd(this.#end, read)
+    this.#renewWindow()
+    return read.promise
   }
 
-  /** The application wants no more parts. */
-  close(): void {
+  /** The application wants no more parts. By default, further reads end normally unless the stream has failed. */
+  close(outcome: StreamEnd = this.#end ?? {}): void {
+    this.#outcome ??= outcome
     this.#finish({})
     this.request.abort(undefined)
-    this.#clear()
+    this.#parts.clear()
+    this.#count(-this.bytes)
+  }
+
+  /** A framework may read a stream after its route has disposed it, and must not take it for complete. */
+  dispose(): void {
+    // A block that has read ahead and then returns must not end the process with an unhandled rejection.
+    for (const { promise } of this.#reads) promise.catch(() => undefined)
+    if (this.#outcome === undefined) this.#fail(new InvalidArgument(DISPOSED))
   }
 
   discard(reason: 'full' | 'timeout', detail: string): void {
     this.request.fail(reason, detail)
     // A stream that has arrived completely must not look complete without its last parts.
-    if (!this.isDone) this.#end = { error: new RequestFailed(this.request.call, reason, true, detail) }
-    this.#clear()
+    this.#fail(new RequestFailed(this.request.call, reason, true, detail))
   }
 
   tick(): void {
     this.idleTicks += 1
+    this.#closeIfAborted()
+    this.#window?.tick()
+    // Other streams may have freed memory.
+    this.#renewWindow()
     if (this.#expiresAt !== NEVER && this.#all.context.environment.now() >= this.#expiresAt)
       this.discard(
         'timeout',
@@ -148,19 +193,49 @@ export class PartReader implements PartSink {
       )
   }
 
+  get #isAborted(): boolean {
+    return this.request.call.signal?.aborted === true
+  }
+
+  /** A request that has ended no longer listens to its signal. A running one reports the abort itself. */
+  #closeIfAborted(): void {
+    if (this.#end !== undefined && this.#isAborted) this.close({ error: this.request.call.signal?.reason })
+  }
+
+  /** Further reads throw the error, unless the request has failed with one of its own. */
+  #fail(error: unknown): void {
+    this.close(this.#end !== undefined && 'error' in this.#end ? this.#end : { error })
+  }
+
   #add(frame: Frame): void {
-    const reply = replyOf(this.request.call.member, frame)
-    const cost = CHUNK_COST_BYTES + frame.payload.length + frame.textBytes
     const read = this.#reads.shift()
-    if (read !== undefined) {
-      this.#confirm(cost)
-      return read.resolve({ done: false, value: reply })
-    }
+    if (read !== undefined) return this.#deliver(frame, read)
     this.#all.makeRoom()
     if (this.#end !== undefined) return
-    this.#parts.push({ reply, cost })
-    this.#count(cost)
+    this.#parts.push(frame)
+    this.#count(costOf(frame))
     this.#start()
+  }
+
+  #deliver(frame: Frame, read: Read): void {
+    this.#window?.onRead(costOf(frame))
+    try {
+      read.resolve({ done: false, value: this.#text.partOf(this.request.call.member, frame) })
+    } catch (error) {
+      read.reject(error)
+      this.close({ error })
+    }
+  }
+
+  #deliverEnd(end: StreamEnd, read: Read): void {
+    try {
+      if (this.#outcome === undefined && !('error' in end)) this.#text.end(this.request.call.member)
+      this.#outcome ??= end
+    } catch (error) {
+      this.#outcome = { error }
+    }
+    if ('error' in this.#outcome) read.reject(this.#outcome.error)
+    else read.resolve(DONE)
   }
 
   #start(): void {
@@ -175,30 +250,23 @@ export class PartReader implements PartSink {
     this.#call = undefined
   }
 
-  #confirm(cost: number): void {
-    this.#unconfirmedBytes += cost
-    if (this.#unconfirmedBytes < CONFIRMED_BYTES || this.request.isCancelled) return
+  #renewWindow(): void {
+    if (this.#window === undefined || this.request.isCancelled) return
+    const creditBytes = this.#window.renew(this.bytes, this.#reads.length > 0)
+    if (creditBytes === 0) return
     const payload = Buffer.allocUnsafe(4)
-    payload.writeUInt32BE(this.#unconfirmedBytes)
-    this.#unconfirmedBytes = 0
+    payload.writeUInt32BE(creditBytes)
     this.request.carrier?.send(FRAME.read, this.request.id, '', payload)
   }
 
   #finish(end: StreamEnd): void {
     if (this.#end !== undefined) return
     this.#end = end
+    this.#window?.close()
     this.#count(0)
-    for (const { resolve, reject } of this.#reads) {
-      if ('error' in end) reject(end.error)
-      else resolve(DONE)
-    }
+    for (const read of this.#reads) this.#deliverEnd(end, read)
     this.#reads.clear()
     this.#onEnd?.(end)
-  }
-
-  #clear(): void {
-    this.#parts.clear()
-    this.#count(-this.bytes)
   }
 
   #count(bytes: number): void {
@@ -206,6 +274,10 @@ export class PartReader implements PartSink {
     this.#all.context.memory.parts.bytes += bytes
     if (this.bytes === 0 && this.#end !== undefined) this.#all.open.delete(this)
   }
+}
+
+function costOf({ payload, textBytes }: Frame): number {
+  return CHUNK_COST_BYTES + payload.length + textBytes
 }
 
 /** The reference is weak, since a reader can lead to its stream through the listeners of the caller's signal. */
@@ -242,6 +314,6 @@ export class Parts implements ReplyStream {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#reader.close()
+    this.#reader.dispose()
   }
 }

@@ -6,7 +6,7 @@ import { pipeline } from 'node:stream/promises'
 import { test } from 'node:test'
 import { type Cluster, typed } from 'folkmoot'
 import { z } from 'zod'
-import { CHUNK_COST_BYTES, STREAM_WINDOW_BYTES } from '../../../src/links/frames/protocol.ts'
+import { CHUNK_COST_BYTES, MAX_STREAM_WINDOW_BYTES } from '../../../src/links/frames/protocol.ts'
 import { never, readAll, scene, sleep, times } from './job-scene.ts'
 
 const STREAM = { stream: true } as const
@@ -95,8 +95,8 @@ test('a handler runs one window ahead of its reader, and delays no other stream'
   const seen = serve(b, 0, CHUNK_COST_BYTES)
   const slow = await sim.settled(a.request('n2', 'count', '', STREAM))
   await sim.advance('10s')
-  assert.equal(seen.parts, STREAM_WINDOW_BYTES / (2 * CHUNK_COST_BYTES))
-  assert.equal(await stat(a, 'memory.used.bytes'), STREAM_WINDOW_BYTES)
+  assert.equal(seen.parts, MAX_STREAM_WINDOW_BYTES / (2 * CHUNK_COST_BYTES))
+  assert.equal(await stat(a, 'memory.used.bytes'), MAX_STREAM_WINDOW_BYTES)
   assert.equal((await sim.settled(readAll(a.request('n2', 'count', 2_000, STREAM)))).length, 2_000)
   await slow[Symbol.asyncDispose]()
   await sim.until(() => seen.aborted === 1, '1s')
@@ -225,7 +225,7 @@ test('unread parts stay within the budget, at the cost of streams that are not r
   const { sim, a, b, stat } = await scene(t, { messagingMemoryLimit: 32 * 2 ** 20 })
   const seen = serve(b, 0, 60_000)
   const active = readAll(a.request('n2', 'count', 100, STREAM))
-  const unread = await sim.settled(Promise.all(times(40, () => a.request('n2', 'count', 20, STREAM))))
+  const unread = await sim.settled(Promise.all(times(300, () => a.request('n2', 'count', 2, STREAM))))
   assert.equal((await sim.settled(active)).length, 100)
   assert.ok((await stat(a, 'memory.used.bytes')) < 17 * 2 ** 20)
   const outcomes = unread.map((parts) =>
@@ -234,8 +234,8 @@ test('unread parts stay within the budget, at the cost of streams that are not r
       ({ reason }) => reason,
     ),
   )
-  assert.deepEqual(new Set(await sim.settled(Promise.all(outcomes))), new Set([20, 'full']))
-  assert.equal(seen.closed, 41)
+  assert.deepEqual(new Set(await sim.settled(Promise.all(outcomes))), new Set([2, 'full']))
+  assert.equal(seen.closed, 301)
   for (const cluster of [a, b]) assert.equal(await stat(cluster, 'memory.used.bytes'), 0)
 })
 
@@ -291,4 +291,60 @@ test('typed() streams an iterable with a JSON form if the caller asks for a stre
   }))
   assert.equal((await sim.settled(a.request('n2', 'page', 0))).text(), '{"total":2}')
   assert.deepEqual(await sim.settled(readAll(a.request('n2', 'page', 0, STREAM))), ['1', '2'])
+})
+
+test('an abort stops a loop at its next read, whether or not all parts have arrived', async (t) => {
+  const { sim, a, b, failure } = await scene(t)
+  serve(b)
+  for (const count of [200, -1]) {
+    const controller = new AbortController()
+    let handled = 0
+    const loop = async () => {
+      for await (const _ of await a.requestAny('count', count, { stream: true, signal: controller.signal })) {
+        await sleep(10)
+        if (++handled === 5) controller.abort('enough')
+      }
+    }
+    assert.equal(await failure(loop()), 'enough')
+    assert.equal(handled, 5)
+  }
+  assert.equal((await sim.settled(a.drain())).how, 'done')
+})
+
+test('a disposed stream throws, also in a read that its block no longer awaits', async (t) => {
+  const { sim, a, b, failure } = await scene(t)
+  const seen = serve(b, 1_000)
+  const numbers = typed(a, { topics: { count: { request: z.number(), response: z.number() } } })
+  for (const call of [a.request('n2', 'count', 9, STREAM), numbers.request('n2', 'count', 9, STREAM)]) {
+    await sim.settled<unknown>(call)
+    const parts = await call
+    await parts.next()
+    const ahead = parts.next()
+    await parts[Symbol.asyncDispose]()
+    await sim.advance(10)
+    assert.match((await failure(ahead)).message, /it was disposed/)
+    assert.match((await failure(parts.next())).message, /it was disposed/)
+  }
+  await sim.until(() => seen.aborted === 2, '2s')
+})
+
+test('a middle service passes on a reply, a stream, its failure and its cancellation', async (t) => {
+  const { sim, a, b, c, failure } = await scene(t)
+  const seen = serve(c, 100)
+  const korean = Buffer.from('한글')
+  c.subscribe('value', (message) => message.json<{ value: unknown }>().value)
+  c.subscribe('cut', () => Readable.from([korean.subarray(0, 4), korean.subarray(4)]))
+  b.subscribe('value', ({ payload }) => b.request('n3', 'value', payload))
+  for (const topic of ['count', 'cut'])
+    b.subscribe(topic, ({ payload }) => b.request('n3', topic, payload, STREAM))
+
+  for (const value of [{ name: '한글' }, null, times(2_000, String)])
+    assert.deepEqual((await sim.settled(a.request('n2', 'value', { value }))).json(), value)
+  assert.deepEqual(await sim.settled(readAll(a.request('n2', 'cut', '', STREAM))), ['한', '글'])
+  assert.deepEqual(await sim.settled(readAll(a.request('n2', 'count', 3, STREAM))), ['0', '1', '2'])
+  for await (const _ of await sim.settled(a.request('n2', 'count', '', STREAM))) break
+  await sim.until(() => seen.aborted === 1, '1s')
+  const parts = await sim.settled(a.request('n2', 'count', '', STREAM))
+  sim.nodes[2].kill()
+  assert.equal((await failure(readAll(parts))).cause?.code, 'ERR_REQUEST_FAILED')
 })

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { signalDeadlines } from '../../../src/links/frames/deadline.ts'
 import { FEATURE, OWN_FEATURES } from '../../../src/links/frames/hello.ts'
-import { encodeFrame, FRAME, MODE, STREAM_WINDOW_BYTES } from '../../../src/links/frames/protocol.ts'
+import { encodeFrame, FRAME, MAX_STREAM_WINDOW_BYTES, MODE } from '../../../src/links/frames/protocol.ts'
 import { SeededRandom } from '../../../src/util/random.ts'
 import { SEED, scaled } from '../../support/scale.ts'
 import { endless, JOBS, SMALL_BUDGET, STREAMS, submit } from './jobs.ts'
@@ -169,7 +169,7 @@ test('an iterable that only computes sends its first parts before its window is 
 })
 
 test('closes the link of a worker that ignores the window, or breaks the rules of a stream', async () => {
-  const flood = numbers(2 + STREAM_WINDOW_BYTES / 60_000).map(() => `chunk #last =${'x'.repeat(60_000)}`)
+  const flood = numbers(2 + MAX_STREAM_WINDOW_BYTES / 60_000).map(() => `chunk #last =${'x'.repeat(60_000)}`)
   const cases = [
     { stream: true, frames: flood },
     { stream: true, frames: ['chunk #last', 'failure busy #last'] },

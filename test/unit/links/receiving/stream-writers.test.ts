@@ -1,20 +1,21 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { signalDeadlines } from '../../../../src/links/frames/deadline.ts'
+import { FEATURE, OWN_FEATURES } from '../../../../src/links/frames/hello.ts'
 import {
   CHUNK_COST_BYTES,
   encodeFrame,
   FRAME,
+  MAX_STREAM_WINDOW_BYTES,
   MODE,
-  STREAM_WINDOW_BYTES,
 } from '../../../../src/links/frames/protocol.ts'
 import { deferred } from '../../../../src/util/deferred.ts'
 import { endless, STREAMS } from '../jobs.ts'
 import { numbers } from '../scene.ts'
-import { accepted } from '../scripted.ts'
+import { accepted, hello, Script } from '../scripted.ts'
 
 /** The cost of a part. */
-const EIGHTH = STREAM_WINDOW_BYTES / 8
+const EIGHTH = MAX_STREAM_WINDOW_BYTES / 8
 
 function read(id: number, parts: number): Buffer {
   const payload = Buffer.alloc(4)
@@ -22,8 +23,15 @@ function read(id: number, parts: number): Buffer {
   return encodeFrame(FRAME.read, id, '', payload)
 }
 
-async function scene(streams: number) {
-  const script = await accepted()
+/** A caller of 1.1 takes eight parts at once. */
+async function acceptedFromOld() {
+  const script = new Script()
+  const link = await script.dial('b', 7, [hello({ features: OWN_FEATURES & ~FEATURE.streamWindows })])
+  return { ...script, link }
+}
+
+async function scene(streams: number, accept = acceptedFromOld) {
+  const script = await accept()
   const { link, a, world } = script
   const { seen, handler } = endless(EIGHTH - CHUNK_COST_BYTES)
   world.microtasks = 100
@@ -47,6 +55,16 @@ test('a stream advances by what its caller has read, and ignores reads after its
   assert.equal(link.isClosed, false)
 })
 
+test('a stream begins with a small window, which its caller can raise up to the largest', async () => {
+  const { link, sentOf } = await scene(1, accepted)
+  await link.send(read(0, 0.5))
+  assert.equal(sentOf(0), 1)
+  await link.send(read(0, 8))
+  assert.equal(sentOf(0), 9)
+  await link.send(read(0, 8 + 1 / EIGHTH))
+  assert.equal(link.isClosed, true)
+})
+
 test('streams that wait for a slow link hold one part each, and lose none', async () => {
   const { link, a, sentOf } = await scene(6)
   await link.send(read(0, 1))
@@ -57,11 +75,11 @@ test('streams that wait for a slow link hold one part each, and lose none', asyn
 })
 
 test('a stream whose part is dropped for lack of memory fails, and its iterable is closed', async () => {
-  const { link, a, run } = await accepted()
+  const { link, a, run } = await acceptedFromOld()
   const { seen, handler } = endless(60_000)
   const { memory } = a.links
-  Object.assign(memory.responses, { maxBytes: 2 * STREAM_WINDOW_BYTES })
-  Object.assign(memory.congestionBytes, { link: STREAM_WINDOW_BYTES })
+  Object.assign(memory.responses, { maxBytes: 2 * MAX_STREAM_WINDOW_BYTES })
+  Object.assign(memory.congestionBytes, { link: MAX_STREAM_WINDOW_BYTES })
   a.subscribe('t', handler)
   await link.send(STREAMS, ...numbers(20).map((id) => `request t #${id}`))
   await run(1)

@@ -1,27 +1,36 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { LinkEnvironment } from '../../../../src/links/context.ts'
+import { FEATURE, OWN_FEATURES } from '../../../../src/links/frames/hello.ts'
 import {
   CHUNK_COST_BYTES,
   encodeFrame,
   FRAME,
+  MAX_STREAM_WINDOW_BYTES,
   MODE,
-  STREAM_WINDOW_BYTES,
 } from '../../../../src/links/frames/protocol.ts'
 import { Parts, type StreamEnd } from '../../../../src/links/sending/stream-readers.ts'
 import { DONE } from '../../../../src/util/async-iterable.ts'
 import { SMALL_BUDGET, submit } from '../jobs.ts'
-import { inParts, linked } from '../scripted.ts'
+import { inParts, linked, Script } from '../scripted.ts'
 
 /** The cost of a part. */
-const EIGHTH = STREAM_WINDOW_BYTES / 8
+const EIGHTH = MAX_STREAM_WINDOW_BYTES / 8
 
-async function scene(environment?: Partial<LinkEnvironment>) {
-  const script = await linked(environment)
-  const { a, link, run } = script
+/** By default, the worker runs 1.1, so it may send eight parts at once. */
+async function scene(
+  environment?: Partial<LinkEnvironment>,
+  features = OWN_FEATURES & ~FEATURE.streamWindows,
+) {
+  const script = new Script(environment)
+  const { a, b, run } = script
+  b.hello = { features }
+  await script.request()
+  const { link } = b
+  await link.send('response #last')
   /** Opens a stream, of which `count` parts have arrived. */
-  const open = async (count = 1) => {
-    const call = a.links.sender.request('b', 't', '', { stream: true })
+  const open = async (count = 1, signal?: AbortSignal) => {
+    const call = a.links.sender.request('b', 't', '', { stream: true, signal })
     await run()
     const chunk = encodeFrame(
       FRAME.chunk,
@@ -35,7 +44,7 @@ async function scene(environment?: Partial<LinkEnvironment>) {
     assert.ok(parts instanceof Parts)
     return { parts, add }
   }
-  return { ...script, open, memory: a.links.memory }
+  return { ...script, link, open, memory: a.links.memory }
 }
 
 test('confirms each quarter of the window that was read, until the stream is complete', async () => {
@@ -109,7 +118,7 @@ test('a part for which there is no memory fails its stream, and leaves no gap', 
   const { parts } = await open()
   await parts.next()
   memory.held.bytes += memory.maxBytes
-  await link.send(...inParts(`chunk #${link.numbersOf('request').at(-1)}`, 2 * STREAM_WINDOW_BYTES))
+  await link.send(...inParts(`chunk #${link.numbersOf('request').at(-1)}`, 2 * MAX_STREAM_WINDOW_BYTES))
   memory.held.bytes -= memory.maxBytes
   await link.send('chunk #last', 'response #last')
   await assert.rejects(parts.next(), { reason: 'full', mayHaveRun: true })
@@ -169,4 +178,68 @@ test('with the whole budget in use, unread parts get a quarter of their share, a
   memory.backlog.bytes = 0
   await assert.rejects(complete.parts.next(), { reason: 'full', mayHaveRun: true })
   assert.equal(memory.bytes, 2 * EIGHTH)
+})
+
+test('closes the link of a worker that exceeds its initial window while memory is short', async () => {
+  const { open, link, memory } = await scene({}, OWN_FEATURES)
+  Object.assign(memory.parts, { maxBytes: 4 * EIGHTH })
+  const { add } = await open()
+  assert.equal(link.isClosed, false)
+  await add()
+  assert.equal(link.isClosed, true)
+})
+
+test('an unread stream gets credit when memory is free again, and its end releases the credit', async () => {
+  const { open, link, run, memory, a } = await scene({}, OWN_FEATURES)
+  memory.backlog.bytes = memory.maxBytes
+  await open()
+  await run(1_000)
+  assert.equal(link.count('read'), 0)
+  memory.backlog.bytes = 0
+  await run(1_000)
+  assert.equal(link.count('read'), 1)
+  await link.send('response #last')
+  await run(1_000)
+  assert.equal(a.links.sender.streams.windows.reservedBytes, 0)
+})
+
+test('the window of a reader that has paused is small again', async () => {
+  const { open, link, run } = await scene()
+  const { parts, add } = await open(8)
+  for (let i = 0; i < 8; i++) await parts.next()
+  await run(10_000)
+  link.take()
+  await Promise.all([parts.next(), parts.next(), add(2)])
+  assert.equal(link.take('read'), '')
+})
+
+test('an abort frees the unread parts without a further read, and holds no drain', async () => {
+  const { open, link, run, memory, a } = await scene()
+  const controller = new AbortController()
+  const [running, complete] = [await open(2, controller.signal), await open(1, controller.signal)]
+  await link.send('response #last')
+  controller.abort(new Error('enough'))
+  assert.equal(memory.parts.bytes, EIGHTH)
+  assert.deepEqual(
+    [...a.links.sender.streams.open].map(({ isDone }) => isDone),
+    [true],
+  )
+  await run(11_000)
+  assert.equal(memory.parts.bytes, 0)
+  for (const { parts } of [running, complete]) await assert.rejects(parts.next(), /enough/)
+})
+
+test('a disposal or an abort does not change an end that the application has seen', async () => {
+  for (const end of ['response #last', 'failure dropped #last', 'return']) {
+    const { open, link } = await scene()
+    const controller = new AbortController()
+    const { parts } = await open(1, controller.signal)
+    const next = () => parts.next().catch((error) => error)
+    await next()
+    await (end === 'return' ? parts.return() : link.send(end))
+    const seen = await next()
+    controller.abort()
+    await parts[Symbol.asyncDispose]()
+    assert.equal(await next(), seen)
+  }
 })

@@ -1,0 +1,95 @@
+/**
+ * How far a worker may run ahead of one stream's reader. The caller decides that from its memory budget,
+ * and grants the worker credit in `read` frames, as HTTP/2 does with WINDOW_UPDATE.
+ *
+ * A window begins small, and grows with the stream's demand while memory is free. Unread parts count as
+ * demand too: a short response then ends without its reader, which frees its place for the next job.
+ * Without free memory, a stream gets credit only while its reader waits, so no reader is ever starved.
+ */
+import { INITIAL_STREAM_WINDOW_BYTES, MAX_STREAM_WINDOW_BYTES } from '../frames/protocol.ts'
+import type { MemoryBudget } from '../memory-budget.ts'
+
+/**
+ * The share of the memory for parts up to which windows grow. Slow readers leave room for fast ones,
+ * and the other half is for the initial windows.
+ */
+const MAX_RESERVED_SHARE = { slow: 1 / 4, fast: 1 / 2 } as const
+
+/** What the windows of a process share. */
+export interface WindowPool {
+  readonly memory: MemoryBudget
+  /** What may still arrive beyond the initial windows. */
+  reservedBytes: number
+}
+
+export class StreamWindow {
+  readonly #pool: WindowPool
+  /** What the worker may still send. Its last part can overdraw it. */
+  #creditBytes: number
+  #lastPartBytes = 0
+  /** What the application has read recently. Each tick halves it. */
+  #readBytes = 0
+  #reservedBytes = 0
+
+  constructor(pool: WindowPool, initialBytes: number) {
+    this.#pool = pool
+    this.#creditBytes = initialBytes
+  }
+
+  /** Returns false if the worker had no credit for the part. */
+  onArrived(cost: number): boolean {
+    if (this.#creditBytes <= 0) return false
+    this.#lastPartBytes = cost
+    this.#setCredit(this.#creditBytes - cost)
+    return true
+  }
+
+  onRead(cost: number): void {
+    this.#readBytes += cost
+  }
+
+  /** Returns the credit that the caller must send now, or 0. */
+  renew(unreadBytes: number, isReaderWaiting: boolean): number {
+    let size = INITIAL_STREAM_WINDOW_BYTES
+    while (size < MAX_STREAM_WINDOW_BYTES && size < 2 * (this.#readBytes + unreadBytes)) size *= 2
+    if (!this.#isWorthFrame(size, unreadBytes)) return 0
+    size = Math.min(size, unreadBytes + this.#freeBytes - this.#lastPartBytes)
+    if (isReaderWaiting) size = Math.max(size, INITIAL_STREAM_WINDOW_BYTES)
+    if (size < INITIAL_STREAM_WINDOW_BYTES || !this.#isWorthFrame(size, unreadBytes)) return 0
+    const addedBytes = size - unreadBytes - this.#creditBytes
+    this.#setCredit(size - unreadBytes)
+    return addedBytes
+  }
+
+  tick(): void {
+    this.#readBytes = Math.floor(this.#readBytes / 2)
+  }
+
+  close(): void {
+    this.#setCredit(0)
+  }
+
+  /** Each frame costs CPU time at both ends, so credit is sent in large steps. */
+  #isWorthFrame(size: number, unreadBytes: number): boolean {
+    const credit = size - unreadBytes
+    return credit > 0 && credit - this.#creditBytes >= Math.min(size / 2, MAX_STREAM_WINDOW_BYTES / 4)
+  }
+
+  get #freeBytes(): number {
+    const { memory, reservedBytes } = this.#pool
+    const share = MAX_RESERVED_SHARE[this.#readBytes >= MAX_STREAM_WINDOW_BYTES ? 'fast' : 'slow']
+    const unusedBytes = Math.min(
+      Math.floor(share * memory.parts.maxBytes) - memory.parts.bytes,
+      memory.maxBytes - memory.bytes,
+    )
+    return unusedBytes - (reservedBytes - this.#reservedBytes)
+  }
+
+  /** Any credit lets one more part arrive, which is probably as large as the last. */
+  #setCredit(bytes: number): void {
+    const reserved = bytes > 0 ? Math.max(0, bytes + this.#lastPartBytes - INITIAL_STREAM_WINDOW_BYTES) : 0
+    this.#pool.reservedBytes += reserved - this.#reservedBytes
+    this.#reservedBytes = reserved
+    this.#creditBytes = bytes
+  }
+}
