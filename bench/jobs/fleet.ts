@@ -14,6 +14,8 @@ export interface FleetSize {
   callers: number
   workers: number
   places?: number
+  /** The `messagingMemoryLimit` of each caller. */
+  budgetBytes?: number
 }
 
 export interface Fleet extends Entrant<SystemName> {
@@ -32,12 +34,13 @@ export interface Cost {
 const cpuOfAll = (children: readonly ChildProcess[]) =>
   children.reduce((sum, { pid = 0 }) => sum + cpuOf(pid), 0)
 
+/** The URL of a file in `lib/` of the previous release. */
+export const previousLibrary = (file: string): string =>
+  pathToFileURL(`${process.env.BASELINE ?? releasedFolder(PREVIOUS_RELEASE)}/lib/${file}`).href
+
 function forkPrograms(system: SystemName, count: number): ChildProcess[] {
   const env = { ...process.env }
-  if (system === 'previous')
-    env.FOLKMOOT_LIBRARY = pathToFileURL(
-      `${env.BASELINE ?? releasedFolder(PREVIOUS_RELEASE)}/lib/index.js`,
-    ).href
+  if (system === 'previous') env.FOLKMOOT_LIBRARY = previousLibrary('index.js')
   const options = { env, execArgv: [...process.execArgv, '--expose-gc'], serialization: 'advanced' as const }
   const children = Array.from({ length: count }, () =>
     fork(new URL('./program.js', import.meta.url), options),
@@ -62,6 +65,7 @@ async function startFleet(
 
   const setup = {
     places: size.places,
+    budgetBytes: size.budgetBytes,
     brokerPort: broker?.port ?? 0,
     certificate: createCertificate('worker'),
   }

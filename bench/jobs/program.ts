@@ -64,6 +64,29 @@ const functions = {
 
   breakWorker,
 
+  /** Returns how many readers were cut off, and the most memory that messaging has used. */
+  async readSlowly(job: Job, count: number, pauseMs: number): Promise<{ cutOff: number; peakBytes: number }> {
+    let peakBytes = 0
+    const sampler = setInterval(async () => {
+      peakBytes = Math.max((await cluster.stats()).links['links.memory.used.bytes'], peakBytes)
+    }, 50)
+    const read = async () => {
+      for await (const _ of await cluster.requestAny('job', job, ANY_STREAM)) await sleep(pauseMs)
+    }
+    const results = await Promise.allSettled(Array.from({ length: count }, read))
+    clearInterval(sampler)
+    return { cutOff: results.filter(({ status }) => status === 'rejected').length, peakBytes }
+  },
+
+  peakRssBytes: () => 1_024 * process.resourceUsage().maxRSS,
+
+  /** Resolves when each stream has its first part. `finishHeld()` waits for their ends. */
+  async startBeside(job: Job, count: number): Promise<void> {
+    await Promise.all(
+      Array.from({ length: count }, () => new Promise((started) => held.push(runJob(job, started)))),
+    )
+  },
+
   serveShortJobs: (concurrency: number) =>
     cluster.subscribe('short', ({ payload }) => nextTurn(payload), { concurrency }).ready,
 

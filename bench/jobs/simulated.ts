@@ -1,7 +1,8 @@
-/** Many callers and workers in virtual time. */
+/** Many callers and workers, and long round trips, in virtual time. */
 import { packedSimulate } from '../../test/support/measured/packed.ts'
-import { type SystemName, WORKERS } from './systems.ts'
-import { type Arrival, type Demand, sleep, TIMEOUT_MS } from './work.ts'
+import { previousLibrary } from './fleet.ts'
+import { STREAM, type SystemName, WORKERS } from './systems.ts'
+import { type Arrival, type Demand, type Job, partsOf, sleep, TIMEOUT_MS } from './work.ts'
 
 const SETTLE_MS = 3_000
 
@@ -35,6 +36,34 @@ export async function simulateJobs(
     await sim.settled(Promise.all(arrivals.map(send)), '1h')
     const stats = await sim.settled(Promise.all(clusters.map((cluster) => cluster.stats())))
     return { waits, bytes: stats.reduce((sum, { links }) => sum + (links['links.sent.bytes'] ?? 0), 0) }
+  } finally {
+    await sim.end()
+  }
+}
+
+/** Returns the duration of the stream `job`, while the streams `beside` run on the same link. */
+export async function simulateStream(
+  system: SystemName,
+  { rttMs, budgetBytes }: { rttMs: number; budgetBytes: number },
+  job: Job,
+  beside: readonly Job[],
+): Promise<number> {
+  const simulate: Awaited<ReturnType<typeof packedSimulate>> =
+    system === 'previous' ? (await import(previousLibrary('simulator.js'))).simulate : await packedSimulate()
+  const weather = { delay: [rttMs / 2, rttMs / 2] } as const
+  const sim = await simulate({ nodes: 2, weather, options: { messagingMemoryLimit: budgetBytes } })
+  try {
+    const [caller, worker] = sim.nodes.map(({ cluster }) => cluster)
+    worker.subscribe('job', (message) => partsOf(message.json()))
+    const read = async (one: Job) => {
+      for await (const _ of await caller.requestAny('job', one, STREAM));
+    }
+    await sim.settled(read({ ...job, parts: 1 }))
+    const others = Promise.all(beside.map(read))
+    await sim.advance(SETTLE_MS)
+    const startedAt = sim.now
+    await sim.settled(Promise.race(beside.length > 0 ? [read(job), others] : [read(job)]))
+    return sim.now - startedAt
   } finally {
     await sim.end()
   }

@@ -11,6 +11,7 @@ export interface Setup {
   name: string
   /** Of each worker. Undefined for no limit. */
   places: number | undefined
+  budgetBytes: number | undefined
   brokerPort: number
   certificate: { cert: string; key: string }
 }
@@ -31,9 +32,19 @@ export const ANY_STREAM = { ...WORKERS, ...STREAM }
 /** The member of this process, in the systems that have one. */
 export let cluster: Cluster
 
-async function startMember(nodeName: string, tags: Record<string, string>): Promise<void> {
+async function startMember(
+  nodeName: string,
+  tags: Record<string, string>,
+  messagingMemoryLimit?: number,
+): Promise<void> {
   const { PackedCluster } = await import('../../test/support/measured/packed.ts')
-  cluster = await PackedCluster.create({ nodeName, tags, bind: `${HOST}:0`, encryptionKeys: [KEY] })
+  cluster = await PackedCluster.create({
+    nodeName,
+    tags,
+    bind: `${HOST}:0`,
+    encryptionKeys: [KEY],
+    messagingMemoryLimit,
+  })
 }
 
 function folkmoot(request: (job: Job) => Promise<AsyncIterable<{ payload: Uint8Array }>>): System {
@@ -43,8 +54,8 @@ function folkmoot(request: (job: Job) => Promise<AsyncIterable<{ payload: Uint8A
       cluster.subscribe('job', (message) => partsOf(message.json()), { concurrency: places })
       return cluster.localMember().port
     },
-    async connect({ name }, ports) {
-      await startMember(name, {})
+    async connect({ name, budgetBytes }, ports) {
+      await startMember(name, {}, budgetBytes)
       await cluster.join(ports.map((port) => `${HOST}:${port}`))
       await cluster.waitFor(WORKERS, ports.length)
       return async (job, onBytes) => {

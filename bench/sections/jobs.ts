@@ -5,9 +5,9 @@ import type { Context, SectionResult, Table } from '../../test/support/report/re
 import { quantile, ratios, spreadOf, valuesOf } from '../../test/support/report/statistics.ts'
 import { checkNames } from '../../test/support/usage.ts'
 import { type Cost, type Fleet, withFleets } from '../jobs/fleet.ts'
-import { simulateJobs } from '../jobs/simulated.ts'
+import { simulateJobs, simulateStream } from '../jobs/simulated.ts'
 import { brokerOf, SYSTEMS, type SystemName } from '../jobs/systems.ts'
-import { type Arrival, type Demand, drawArrivals, idealWaits, LOAD, sleep } from '../jobs/work.ts'
+import { type Arrival, type Demand, drawArrivals, idealWaits, LOAD, sleep, TIMEOUT_MS } from '../jobs/work.ts'
 import { type Entrant, entrantsOf, Schedule, samplesOf } from '../schedule.ts'
 
 const LABELS: Readonly<Record<SystemName, string>> = {
@@ -29,11 +29,18 @@ const SHORT_JOBS = {
   'free places': { inFlight: 16, places: 32 },
   'all places taken': { inFlight: 64, places: 4 },
 }
-const STREAMS = {
-  '200 streams of tokens': { count: 200, parts: 75, bytes: 20, pauseMs: 20 },
-  'one stream of 300 bytes': { count: 1, parts: 80_000, bytes: 300, pauseMs: 0 },
-  'one stream of 64 KiB': { count: 1, parts: 2_000, bytes: 65_536, pauseMs: 0 },
+const TOKENS = { count: 200, parts: 75, bytes: 20, pauseMs: 20 }
+const ENDLESS_TOKENS = { ...TOKENS, parts: TIMEOUT_MS / TOKENS.pauseMs }
+/** `beside` is the number of streams of tokens that run meanwhile. */
+const FAST_STREAMS = {
+  'one stream of 300 bytes': { count: 1, parts: 80_000, bytes: 300, pauseMs: 0, beside: 0 },
+  'one stream of 64 KiB': { count: 1, parts: 2_000, bytes: 65_536, pauseMs: 0, beside: 0 },
+  'one stream of 64 KiB beside tokens': { count: 1, parts: 2_000, bytes: 65_536, pauseMs: 0, beside: 200 },
 }
+const STREAMS = { '200 streams of tokens': { ...TOKENS, beside: 0 }, ...FAST_STREAMS }
+const MiB = 2 ** 20
+/** The budget in a container of 256 MiB. */
+const GATEWAY_BUDGET_BYTES = 64 * MiB
 const HELD = { 'waiting jobs': 'queueJobs', 'open streams': 'openStreams' } as const
 
 /** The length of a measurement, which a quick run shortens. */
@@ -168,11 +175,13 @@ async function shortJobs(context: Context): Promise<Table> {
 
 async function streams(context: Context): Promise<Table> {
   const rows: Table['rows'] = []
-  for (const [workload, { count, ...whole }] of Object.entries(STREAMS)) {
+  for (const [workload, { count, beside, ...whole }] of Object.entries(STREAMS)) {
     const job = { ...whole, parts: lengthOf(whole.parts, context) }
     const parts = count * job.parts
     const turn = async ({ callers, measure }: Fleet) => {
+      await callers[0].call('startBeside', { ...TOKENS, parts: lengthOf(TOKENS.parts, context) }, beside)
       const cost = await measure(() => callers[0].call('runAtOnce', job, count))
+      await callers[0].call('finishHeld')
       return { cpu: cpuOfBoth(cost) / parts, rate: (parts * job.bytes) / cost.elapsedMs / 1_000 }
     }
     const measured = await withFleets(
@@ -193,6 +202,43 @@ async function streams(context: Context): Promise<Table> {
   const note =
     'A stream of tokens has 20 bytes every 20 ms, and the others name the size of a part. CPU time counts both processes. Ratios are to HTTPS in the same round, whose reader does not split the bytes into parts.'
   return { title: 'Streams', rows, note }
+}
+
+async function roundTrips(context: Context): Promise<Table> {
+  const rows: Table['rows'] = []
+  const path = { rttMs: 20, budgetBytes: GATEWAY_BUDGET_BYTES }
+  for (const [workload, { beside, ...whole }] of Object.entries(FAST_STREAMS)) {
+    const job = { ...whole, parts: lengthOf(whole.parts, context) }
+    for (const { system, label } of chosen(['Folkmoot', 'previous'], { ...context, twice: false })) {
+      const ms = await simulateStream(system, path, job, Array(beside).fill(ENDLESS_TOKENS))
+      rows.push({ trial: `${workload}, ${label}`, 'MB/s': (job.parts * job.bytes) / ms / 1_000 })
+    }
+  }
+  const note =
+    'The members have a budget of 64 MiB. Only the windows limit the rate, since the simulated CPU and network take no further time.'
+  return { title: 'Streams with a round trip of 20 ms, simulated', rows, note }
+}
+
+async function slowReaders(context: Context): Promise<Table> {
+  const rows: Table['rows'] = []
+  const job = { parts: lengthOf(16, context), bytes: 65_536, pauseMs: 0 }
+  const size = { callers: 1, workers: 1, budgetBytes: GATEWAY_BUDGET_BYTES }
+  for (const count of [40, 400]) {
+    const read = async ({ label, callers: [caller] }: Fleet) => {
+      const { cutOff, peakBytes } = await caller.call('readSlowly', job, count, 600)
+      return {
+        trial: `${count} readers, ${label}`,
+        'cut off': cutOff,
+        'unread parts, MiB': peakBytes / MiB,
+        'resident memory, MiB': (await caller.call('peakRssBytes')) / MiB,
+      }
+    }
+    const entrants = chosen(['Folkmoot', 'previous'], context)
+    rows.push(...(await withFleets(entrants, size, (fleets) => Promise.all(fleets.map(read)))))
+  }
+  const note =
+    'Each reader takes 110 kB a second, in parts of 64 KiB. The caller has a budget of 64 MiB, and both sizes are its peaks.'
+  return { title: 'Slow readers', rows, note }
 }
 
 /** Starts `count` calls that the workers hold, weighs them, and lets them finish. */
@@ -260,7 +306,16 @@ async function simulated(context: Context): Promise<Table> {
   return { title: 'The wait for a place among many callers, simulated', rows, note }
 }
 
-const ROWS = { 'first-token': firstToken, broken: brokenWorker, short: shortJobs, streams, many, simulated }
+const ROWS = {
+  'first-token': firstToken,
+  broken: brokenWorker,
+  short: shortJobs,
+  streams,
+  'round-trips': roundTrips,
+  'slow-readers': slowReaders,
+  many,
+  simulated,
+}
 
 export async function run(context: Context): Promise<SectionResult> {
   checkNames('--rows', context.rows, ROWS)
