@@ -186,6 +186,11 @@ describe('hints at seeds that cannot be joined', () => {
     assert.deepEqual(await hints(sim, one), [])
   })
 
+  test('except for a member that is alone, which has a finding of its own', async (t) => {
+    const { sim, newcomer } = await joinWith(t, { seeds: [NOBODY] })
+    assert.doesNotMatch(`${await hints(sim, newcomer)}`, /cannot join/)
+  })
+
   test('with at most five names', async (t) => {
     const seeds = [90, 91, 92, 93, 94, 95].map((host) => `127.0.0.${host}:7946`)
     const sim = await start(t, { nodes: 2, options: { seeds } })

@@ -1,12 +1,16 @@
 /** The findings of `folkmoot doctor` that the simulator cannot set up: addresses, names and other releases. */
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { connect, createServer } from 'node:net'
+import { join } from 'node:path'
+import { pipeline } from 'node:stream'
 import { test } from 'node:test'
 import type { Cluster } from 'folkmoot'
 import { diagnose } from '../../../src/agent/commands/doctor.ts'
 import { WITHOUT_LINKS } from '../../../src/options/options.ts'
 import { eventually } from '../../support/eventually.ts'
 import { FakeDns } from '../../support/fake-dns.ts'
-import { addressOf } from '../../support/local.ts'
+import { addressOf, folderOf } from '../../support/local.ts'
 import { startMember, tolerantMember } from '../../support/members.ts'
 import { releasedLibrary, withoutReleased } from '../../support/released.ts'
 
@@ -36,6 +40,33 @@ test('accepts a first member whose DNS name is still empty, and reports an outag
   dns.behavior = 'silent'
   // The error's text quotes the name.
   assert.match(await afterJoin('ENOTFOUND.test'), /^problem seeds: .*Check DNS/m)
+})
+
+test('hints at a seed that cannot be joined in each process of a share, until it leads to a member', async (t) => {
+  const seed = await tolerantMember(t, { nodeName: 'seed' })
+  let isOpen = false
+  const balancer = createServer((socket) => {
+    if (!isOpen) return void socket.destroy()
+    const { address, port } = seed.localMember()
+    pipeline(socket, connect(port, address), socket, () => undefined)
+  })
+  await once(balancer.listen(0, '127.0.0.1'), 'listening')
+  t.after(() => void balancer.close())
+  const other = `127.0.0.1:${Object(balancer.address()).port}`
+  const options = {
+    nodeName: 'web',
+    bind: '127.0.0.1:0',
+    share: join(folderOf(t), 'share'),
+    threads: undefined,
+    seeds: [addressOf(seed), other],
+    rejoin: { minInterval: 500, maxInterval: 500 },
+  }
+  const processes = [await tolerantMember(t, options), await tolerantMember(t, options)]
+  const hasHint = async (cluster: Cluster) =>
+    (await doctor(cluster)).includes(`ok seeds: cannot join ${other}:`)
+  for (const cluster of processes) await eventually('the hint', () => hasHint(cluster))
+  isOpen = true
+  await eventually('the end of the hint', async () => !(await hasHint(processes[0])))
 })
 
 test('reports that two members claim one name', async (t) => {

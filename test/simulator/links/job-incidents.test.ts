@@ -167,6 +167,13 @@ describe('a hung handler', () => {
       assert.match(await doctor(), /^ok /)
     })
 
+  test('of an ordinary request is reported too, since it keeps a place from jobs', async (t) => {
+    const { sim, caller, workers, doctor } = await start(t, hang)
+    for (let i = 0; i < 3; i++) caller.cluster.request(workers[0].name, 'render').catch(ignore)
+    await sim.advance('40s')
+    assert.match(await doctor(workers[0]), /^problem .*hung handlers: 2 of 2/)
+  })
+
   test('of a stream is reported after its caller has crashed, also to a new caller', async (t) => {
     const { sim, caller, send, doctor, count } = await start(t, async function* () {
       yield 'first'
@@ -239,6 +246,16 @@ describe('with many topics', () => {
     await sim.advance('10s')
     assert.equal(Object.keys(await metric('jobs.refused')).length, 101)
     assert.equal(warnings.length, 10)
+  })
+
+  test('lists a late warning before healthy topics, and sorts equal findings by topic', async (t) => {
+    const { caller, send, doctor } = await start(t)
+    for (let i = 0; i < 100; i++) {
+      caller.cluster.subscribe(`room ${i}`, lasting(4_000))
+      send(`room ${i}`)
+    }
+    for (const topic of ['y', 'x', 'z']) send(topic)
+    assert.deepEqual((await doctor()).match(/"."/g), ['"x"', '"y"', '"z"'])
   })
 
   test('keeps labels for those that get jobs, also without concurrency', async (t) => {

@@ -1,0 +1,40 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { findingsOf } from '../../../../src/links/monitoring/job-findings.ts'
+import type { TopicJobs } from '../../../../src/links/sending/job-queues.ts'
+
+const IDLE: TopicJobs = {
+  waitingJobs: 0,
+  oldestWaitMs: 0,
+  usableWorkers: 0,
+  avoidedWorkers: [],
+  failingWorkers: [],
+  hungWorkers: [],
+  isConnecting: false,
+}
+
+const about = (queue: Partial<TopicJobs>) => findingsOf({ topic: 't', queue: { ...IDLE, ...queue } }, 0)
+
+test('misses no worker while no job waits, or during the first 10 s of opening links', () => {
+  assert.deepEqual(about({}), [])
+  assert.deepEqual(about({ waitingJobs: 1, isConnecting: true, oldestWaitMs: 9_999 }), [])
+  const [{ cause, level }] = about({ waitingJobs: 1, isConnecting: true, oldestWaitMs: 10_000 })
+  assert.equal(cause, 'no worker')
+  assert.equal(level, 'problem')
+})
+
+test('judges failing workers by the worst one', () => {
+  const failingWorkers = [5, 10, 6].map((failures) => ({
+    name: `w${failures}`,
+    failures,
+    lastError: `e${failures}`,
+  }))
+  const [{ level, text }] = about({ failingWorkers })
+  assert.equal(level, 'problem')
+  assert.match(text, /on w10, w6, w5 \(10 in a row\).* e10$/)
+})
+
+test('names no limit for a hung handler without concurrency', () => {
+  const places = { taken: 3, hung: 2, limit: Number.POSITIVE_INFINITY, hasHadJobs: true }
+  assert.match(findingsOf({ topic: 't', places }, 0)[0].text, /^2 place/)
+})
