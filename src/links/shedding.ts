@@ -3,7 +3,7 @@
  *
  * A burst is never refused on a prediction: its requests wait until their time is almost over. Only a
  * backlog that has stood for half of a request's time refuses it on arrival. The estimates end with
- * their backlog, or a second after the last request that has missed its time.
+ * their backlog, or a second after the last request that has missed its time. Those of jobs can last longer.
  */
 
 /** The share of its time that a request may be predicted to take. The rest absorbs errors. */
@@ -14,6 +14,11 @@ const MIN_INTERVAL = { starts: 8, ms: 100 } as const
 /** After a request has missed its time, slow calls are expected for this long. */
 const OVERLOADED_MS = 1_000
 const AVERAGED_CALLS = 16
+/**
+ * Jobs are long if they take this share of their time on average. They start and miss their time in waves,
+ * so their overload lasts for several average durations after a miss.
+ */
+const LONG_JOBS = { minShare: 1 / 3, overloadedDurations: 4 } as const
 
 export interface Timed {
   readonly arrivedAt: number
@@ -31,6 +36,7 @@ export function expiryOf({ arrivedAt, deadline }: Timed): number {
 export class Shedding {
   /** No waiting request expires earlier. */
   expiresAt = Number.POSITIVE_INFINITY
+  readonly #kind: 'requests' | 'jobs'
   readonly #since: number
   #intervalAt: number
   #starts = 0
@@ -46,7 +52,8 @@ export class Shedding {
   #missedAt = Number.NEGATIVE_INFINITY
 
   /** `last` belongs to a backlog of the topic that has ended during an overload. */
-  constructor(now: number, last?: Shedding) {
+  constructor(now: number, last?: Shedding, kind: 'requests' | 'jobs' = 'requests') {
+    this.#kind = kind
     this.#since = this.#intervalAt = now
     if (!last?.isOverloaded(now)) return
     this.#calls = last.#calls
@@ -65,7 +72,8 @@ export class Shedding {
   }
 
   isOverloaded(now: number): boolean {
-    return now - this.#missedAt <= OVERLOADED_MS
+    const jobsMs = this.#kind === 'jobs' ? LONG_JOBS.overloadedDurations * this.#handlerMs : 0
+    return now - this.#missedAt <= Math.max(OVERLOADED_MS, jobsMs)
   }
 
   /** Whether a request that arrives behind `waiting` calls has a chance, if its response leaves `delayMs` late. */
@@ -106,9 +114,22 @@ export class Shedding {
     this.#deviationMs += weight * (Math.abs(elapsedMs - this.#handlerMs) - this.#deviationMs)
   }
 
+  /** A running job has timed out. Without it, the average would cover only the jobs that were short enough. */
+  onCut({ arrivedAt, deadline }: Timed): void {
+    if (this.#isLongJob(deadline - arrivedAt)) this.onFinished(USABLE_SHARE * (deadline - arrivedAt))
+  }
+
   /** The time that a slow call takes, or 0 without an overload. */
   #slowMs(timeMs: number, now: number, delayMs: number): number {
     if (!this.isOverloaded(now)) return 0
-    return Math.min(this.#handlerMs + 4 * this.#deviationMs + delayMs, timeMs / 2)
+    const slowMs = Math.min(this.#handlerMs + 4 * this.#deviationMs + delayMs, timeMs / 2)
+    if (!this.#isLongJob(timeMs)) return now - this.#missedAt <= OVERLOADED_MS ? slowMs : 0
+    return Math.max(slowMs, Math.min(this.#handlerMs + 2 * this.#deviationMs, USABLE_SHARE * timeMs))
+  }
+
+  /** A timeout that the measured jobs would often miss belongs to another kind of job. */
+  #isLongJob(timeMs: number): boolean {
+    if (this.#kind !== 'jobs') return false
+    return this.#handlerMs >= LONG_JOBS.minShare * timeMs && this.#handlerMs + this.#deviationMs < timeMs
   }
 }

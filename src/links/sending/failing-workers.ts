@@ -7,12 +7,15 @@
  * it has recovered.
  */
 
-/** Multiplied by the jobs that a success usually takes, since invalid jobs make healthy workers throw too. */
 const MAX_FAILURES_IN_ROW = 5
-const AVERAGED_SUCCESSES = 16
+/**
+ * Invalid jobs make healthy workers throw too. A series of failures that has ended in a success therefore
+ * raises that limit by a multiple of its length, which shrinks with each further success.
+ */
+const TOLERANCE = { perFailure: 2, keptPerSuccess: 0.97 } as const
 /** After a failure, an avoided worker is skipped for this many jobs for each worker of the queue. */
 const SKIPPED_JOBS_PER_WORKER = 4
-/** Long jobs may hold all other workers, so an avoided one also gets a job when none has found a place for 10 s. */
+/** Long jobs may hold all other workers, so an avoided one also gets a job if jobs wait and none succeeds for 10 s. */
 const MAX_STILL_TICKS = 20
 
 /** How the last jobs of a worker have ended. */
@@ -39,10 +42,8 @@ export interface JudgedWorker {
 export class FailingWorkers {
   #workers: readonly JudgedWorker[] = []
   #avoided: readonly JudgedWorker[] = []
-  #successes = 0
-  /** The moving average of the jobs that a worker has failed before a success. */
-  #usualFailures = 0
-  /** Undefined unless a job has had to wait since the last one was sent. */
+  #toleratedFailures = 0
+  /** Undefined unless a job has had to wait since the last success, and since the last job of a failing worker. */
   #stillTicks: number | undefined
 
   get hasFailures(): boolean {
@@ -70,7 +71,7 @@ export class FailingWorkers {
 
   /** `isRepeated`: another worker has refused the job. */
   onSent({ health }: JudgedWorker, isRepeated: boolean): void {
-    this.#stillTicks = undefined
+    if (health.isFailing) this.#stillTicks = undefined
     health.isJobDue = false
     for (const worker of this.#avoided) {
       if (!isRepeated) worker.health.jobsToSkip -= 1
@@ -89,14 +90,15 @@ export class FailingWorkers {
   }
 
   onSucceeded({ health }: JudgedWorker): void {
-    this.#successes = Math.min(AVERAGED_SUCCESSES, this.#successes + 1)
-    // The end of a long outage must not hide the next one.
-    const failures = Math.min(health.failuresInRow, this.#maxFailures)
-    this.#usualFailures += (failures - this.#usualFailures) / this.#successes
+    // A series far above the limit was an outage, and must not hide the next one.
+    const failures = health.failuresInRow < 2 * this.#maxFailures ? health.failuresInRow : 0
+    this.#toleratedFailures = Math.max(
+      TOLERANCE.keptPerSuccess * this.#toleratedFailures,
+      TOLERANCE.perFailure * failures,
+    )
     health.failuresInRow = 0
-    if (!health.isFailing) return
-    health.isFailing = health.isReported = false
-    this.#selectAvoided()
+    this.#stillTicks = undefined
+    if (health.isFailing || (failures > 0 && this.#avoided.length > 0)) this.#selectAvoided()
   }
 
   tick(): void {
@@ -108,10 +110,12 @@ export class FailingWorkers {
   }
 
   get #maxFailures(): number {
-    return Math.round(MAX_FAILURES_IN_ROW * (1 + this.#usualFailures))
+    return MAX_FAILURES_IN_ROW + Math.floor(this.#toleratedFailures)
   }
 
   #selectAvoided(): void {
+    for (const { health } of this.#workers)
+      if (health.failuresInRow < this.#maxFailures) health.isFailing = health.isReported = false
     const failing = this.#workers.filter(({ health }) => health.isFailing)
     this.#avoided = failing.length < this.#workers.length ? failing : []
     for (const worker of this.#workers) worker.updateWaiting()

@@ -198,6 +198,7 @@ export class JobQueue implements JobOwner {
   onExpired(job: Job): void {
     this.#shedding.onMissed(this.#context.environment.now())
     if (job.worker === undefined) this.#refuseLate(job)
+    else this.#shedding.onCut(timesOf(job))
   }
 
   onResponded({ sentAt }: Job): void {
@@ -254,6 +255,7 @@ export class JobQueue implements JobOwner {
     // The links of workers must not be closed as idle, nor die unnoticed.
     for (const one of this.#destinations) if (one.member !== undefined) one.watch()
     this.#wasUsed = false
+    if (this.waiting.length > 0) this.failing.onWaiting()
     this.failing.tick()
   }
 
@@ -319,7 +321,6 @@ export class JobQueue implements JobOwner {
     worker.pendingJobs += 1
     this.#pendingJobs += 1
     this.failing.onSent(worker, job.refusedBy !== undefined)
-    if (this.waiting.length > 0) this.failing.onWaiting()
     link?.places.onJob()
     peer.request(job)
     if (!link?.supports('jobs')) link?.send(FRAME.sync)
@@ -331,7 +332,7 @@ export class JobQueue implements JobOwner {
     this.#context.wakeAt(job.expiresAt)
     this.#context.memory.jobs.bytes += job.size
     if (this.waiting.length > 1) return
-    this.#shedding = new Shedding(this.#context.environment.now(), this.#shedding)
+    this.#shedding = new Shedding(this.#context.environment.now(), this.#shedding, 'jobs')
     for (const worker of this.#workers) worker.setWaiting(true)
   }
 
@@ -357,7 +358,7 @@ export class JobQueue implements JobOwner {
   }
 
   #refuse(job: Job, reason: 'full' | 'no-subscriber', detail: string): void {
-    this.#context.jobRefused?.(this.topic, reason, detail)
+    this.#context.jobRefused(this.topic, reason, detail)
     job.refuse(reason, detail)
   }
 }
