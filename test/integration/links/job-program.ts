@@ -41,6 +41,10 @@ const functions = {
     for (let i = 0; i < count; i++) void application.submit(fields)
   },
 
+  setBroken(isBroken: boolean): void {
+    application.isBroken = isBroken
+  },
+
   join: async (seeds: string[]) => void (await cluster.join(seeds)),
   readyMembers: () => cluster.members({ ready: true }).map((member) => member.name),
   paths: () => cluster.links().map(({ path }) => path),

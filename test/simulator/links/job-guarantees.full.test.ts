@@ -7,6 +7,7 @@ import { SeededRandom } from '../../../src/util/random.ts'
 import {
   drawJob,
   type Entry,
+  type Job,
   JobApplication,
   PATIENCE_MS,
   PLACES,
@@ -76,6 +77,11 @@ class Run {
     this.#stalled.set(node, () => (how === 'block' ? node.unblock() : node.resume()))
   }
 
+  setBroken(node: SimulatedProcess, isBroken: boolean): void {
+    const application = this.#applications.get(node)
+    if (application !== undefined) application.isBroken = isBroken
+  }
+
   resume(): void {
     for (const resume of this.#stalled.values()) resume()
     this.#stalled.clear()
@@ -105,6 +111,7 @@ class Run {
     sim.weather = {}
     sim.heal()
     this.resume()
+    for (const node of sim.nodes) this.setBroken(node, false)
     const isWhole = () =>
       sim.nodes.every(
         (node) => node.isUp && node.cluster.members({ ready: true }).length === sim.nodes.length,
@@ -130,6 +137,10 @@ class Run {
   async assertAllIsFree(): Promise<void> {
     for (const [{ name }, caller] of this.#applications) {
       if (!CALLERS.includes(name)) continue
+      // These show the caller that the failing workers have recovered.
+      await this.sim.settled(
+        Promise.all(Array.from({ length: 5 * ALL_PLACES }, () => caller.submit({ writeMs: 100 }))),
+      )
       for (let i = 0; i <= ALL_PLACES; i++) void caller.submit({ writeMs: PATIENCE_MS, ending: 'abort' })
       await this.sim.advance('1s')
       assert.equal(runningHandlers(this.entries).length, ALL_PLACES, `the places that ${name} can fill`)
@@ -219,6 +230,39 @@ test('keeps its guarantees through kills, drains, partitions, pauses and cancell
   t.diagnostic(JSON.stringify(outcomes))
   for (const name of ['complete', 'cut', 'threw', 'break', 'abort', 'timeout', 'full'])
     assert.ok(outcomes[name] > 0, name)
+})
+
+test('every place is free after jobs have expired among ordinary requests, and workers have failed', async (t) => {
+  const entries: Entry[] = []
+  await forSeeds(t, 4, async (t, seed) => {
+    const run = await Run.start(t, seed, (application, random) => {
+      const draw = (): Partial<Job> => {
+        const kinds: Partial<Job>[] = [
+          { method: 'request', parts: 1, endsAtPart: 0, writeMs: random.below(3_000) },
+          { method: 'requestAny', ending: 'timeout', endsAfterMs: 1 + random.below(2_000) },
+          { method: 'requestAny', maxWait: 1 + random.below(2_000) },
+        ]
+        return { ...drawJob(random, 2_000), partBytes: 0, ...kinds[random.below(kinds.length)] }
+      }
+      application.startTraffic(8, draw, () => 1 + random.below(500))
+    })
+    for (let step = 0; step < 6 && run.running.length > 0; step++) {
+      await run.sim.advance('10s')
+      for (const node of run.sim.nodes) run.setBroken(node, run.random.below(4) === 0)
+      // A restart would hide a place that is lost, so half of the runs have no other faults.
+      const node = run.pick(run.running)
+      if (seed % 2 === 0 && node !== undefined) await run.pick(FAULTS)(run, node)
+    }
+    await run.recover()
+    await run.finish('faulty')
+    await run.assertAllIsFree()
+    entries.push(...run.entries)
+  })
+  for (const text of ['the model server is down', 'keeps failing', 'or maxWait'])
+    assert.ok(
+      entries.some((entry) => entry.type === 'settled' && entry.detail.includes(text)),
+      text,
+    )
 })
 
 test('a rolling restart of callers and workers fails no job', (t) =>

@@ -22,6 +22,7 @@ export interface Job {
   ending: 'complete' | 'throw' | 'break' | 'abort' | 'timeout'
   endsAtPart: number
   endsAfterMs: number
+  maxWait?: number
 }
 
 export type Fact =
@@ -85,6 +86,8 @@ const SIMPLE_JOB: Omit<Job, 'id'> = {
 
 export class JobApplication {
   readonly process: string
+  /** While this is set, the handler throws at once. */
+  isBroken = false
   readonly #cluster: Cluster
   readonly #write: (entry: Entry) => void
   readonly #pending = new Map<AbortController, Promise<unknown>>()
@@ -194,10 +197,12 @@ export class JobApplication {
     const [cluster, tags] = [this.#cluster, WORKER_TAGS]
     const plain = { signal, timeout: job.ending === 'timeout' ? job.endsAfterMs : PATIENCE_MS }
     const streamed = { ...plain, stream: true } as const
+    // Earlier releases refuse the option.
+    const wait = job.maxWait === undefined ? {} : { maxWait: job.maxWait }
     switch (job.method) {
       case 'requestAny':
-        if (job.isStream) return cluster.requestAny(TOPIC, job, { ...streamed, tags })
-        return [await cluster.requestAny(TOPIC, job, { ...plain, tags })]
+        if (job.isStream) return cluster.requestAny(TOPIC, job, { ...streamed, ...wait, tags })
+        return [await cluster.requestAny(TOPIC, job, { ...plain, ...wait, tags })]
       case 'requestOwner':
         if (job.isStream) return cluster.requestOwner(job.id, TOPIC, job, { ...streamed, tags })
         return [await cluster.requestOwner(job.id, TOPIC, job, { ...plain, tags })]
@@ -210,6 +215,7 @@ export class JobApplication {
   #handle(message: Message): AsyncGenerator<string> | Promise<string> {
     const job = message.json<Job>()
     this.record({ type: 'called', id: job.id })
+    if (this.isBroken) throw new Error('the model server is down')
     const parts = this.#produce(job, message.signal)
     return job.isStream ? parts : lastOf(parts)
   }

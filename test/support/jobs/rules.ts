@@ -27,8 +27,12 @@ const ALWAYS: Rules = {
   "a handler's error follows all its parts": ({ job, settled }) =>
     !(job.isStream && settled.detail.includes('planned')) || settled.parts.length === job.endsAtPart,
   "an error is RequestFailed or the signal's reason": ({ settled }) => settled.outcome !== 'unexpected',
-  'a job with time left keeps waiting for a worker': ({ job, settled }) =>
-    job.method !== 'requestAny' || job.ending === 'timeout' || settled.mayHaveRun,
+  'a job with time left keeps waiting for a worker': ({ job, submitted, settled }) =>
+    job.method !== 'requestAny' ||
+    job.ending === 'timeout' ||
+    settled.mayHaveRun ||
+    // The recorded times are whole milliseconds.
+    (job.maxWait !== undefined && settled.at - submitted.at >= job.maxWait - 1),
   'no fault leaves a job to its timeout': ({ job, settled }) =>
     job.ending === 'timeout' || settled.outcome !== 'timeout',
 }
