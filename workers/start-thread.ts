@@ -43,7 +43,7 @@ function hasLoaders({ execArgv }: WorkerOptions): boolean {
  * copies the thread file without its imports, so the installed package must be used. In a webpack
  * bundle, `import.meta.url` is the package's location on the build machine.
  */
-function fileBesideThis(name: ThreadName, isWanted: boolean): string | undefined {
+function fileBesideThis(name: string, isWanted: boolean): string | undefined {
   const here: string | undefined = import.meta.url
   if (here === undefined) return join(__dirname, `${name}.js`)
   // Newer versions of Node run the TypeScript source directly.
@@ -52,6 +52,12 @@ function fileBesideThis(name: ThreadName, isWanted: boolean): string | undefined
   if (process.env.NEXT_RUNTIME === undefined && !isKnown) return undefined
   const file = join(dirname(fileURLToPath(here)), `${name}.js`)
   return existsSync(file) ? file : undefined
+}
+
+/** Undefined in a bundle, which lacks this file. */
+export function streamCheckFile(): string | undefined {
+  const file = fileBesideThis('handler-stream-check', true)
+  return file !== undefined && existsSync(file) ? file : undefined
 }
 
 /**

@@ -9,12 +9,13 @@
 // The default import, since webpack replaces an imported `createRequire` by `undefined`.
 import nodeModule from 'node:module'
 import type { Piscina } from 'piscina'
-import type { HandlerThreads } from '../../src/cluster/environment.ts'
+import { type HandlerThreads, ITERABLE } from '../../src/cluster/environment.ts'
 import type { HandledEvent, HandledMessage } from '../../src/cluster/event-types.ts'
 import { HandlersUnavailable, HandlerTimeout } from '../../src/errors/errors.ts'
 import { clearTimeout, setTimeout } from '../../src/system/timers.ts'
+import type { HandlerTask } from '../handler-stream-check.ts'
+import { streamCheckFile } from '../start-thread.ts'
 import { nodeOptions } from './node-options.ts'
-import { checkingScript, SCRIPT_RUNNER } from './stream-check.ts'
 
 const IDLE_TIMEOUT_MS = 10_000
 /** What Node.js 20 gives a whole application on x64. Later versions reserve 512 MiB of address space. */
@@ -60,11 +61,21 @@ export function startHandlerThreads(
     recordTiming: false,
   })
   pool.on('error', failed)
+  let checkFile: string | undefined
   return {
-    run: (event, timeout, wantsStream) =>
-      wantsStream
-        ? runWithin(pool, SCRIPT_RUNNER, checkingScript(module, exportName, event), timeout)
-        : runWithin(pool, { filename: module, name: exportName }, event, timeout),
+    run: async (event, timeout, wantsStream) => {
+      if (wantsStream) checkFile ??= streamCheckFile()
+      if (wantsStream && checkFile !== undefined)
+        return runWithin(
+          pool,
+          { filename: checkFile, name: 'callHandler' },
+          { module, exportName, event },
+          timeout,
+        )
+      const result = await runWithin(pool, { filename: module, name: exportName }, event, timeout)
+      // In a bundle, generators and web streams fail as they are cloned, but a Readable can arrive as a plain object.
+      return wantsStream && '_readableState' in Object(result) ? ITERABLE : result
+    },
     close: () => pool.destroy(),
   }
 }
@@ -72,7 +83,7 @@ export function startHandlerThreads(
 async function runWithin(
   pool: Piscina,
   target: { filename: string; name: string },
-  task: HandledEvent | HandledMessage | string,
+  task: HandledEvent | HandledMessage | HandlerTask,
   timeout: number,
 ): Promise<unknown> {
   const overdue = new AbortController()

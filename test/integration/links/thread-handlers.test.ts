@@ -1,10 +1,12 @@
 /** `handle()` for topics: handlers of messages and requests in worker threads. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { cpSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { pathToFileURL } from 'node:url'
 import { InvalidArgument, RequestFailed } from 'folkmoot'
+import { checkout } from '../../support/checkout.ts'
 import { eventually } from '../../support/eventually.ts'
 import { folderOf } from '../../support/local.ts'
 import { localPair, PATIENT } from './members.ts'
@@ -148,4 +150,20 @@ test('rejects an invalid topic and a second handler of a topic', async (t) => {
   assert.throws(() => one.handle('message', '', { module }), InvalidArgument)
   one.handle('message', 'topic', { module })
   assert.throws(() => one.handle('message', 'topic', { module }), InvalidArgument)
+})
+
+test('an iterable also fails without the file of the check, as in a bundle', async (t) => {
+  const folder = folderOf(t)
+  const filter = (path: string) => !path.includes('handler-stream-check')
+  for (const path of ['lib', 'package.json'])
+    cpSync(join(checkout, path), join(folder, path), { recursive: true, filter })
+  symlinkSync(join(checkout, 'node_modules'), join(folder, 'node_modules'))
+  const { Cluster } = await import(pathToFileURL(join(folder, 'lib/index.js')).href)
+  const one = await Cluster.create({ nodeName: 'one', bind: '127.0.0.1:0', threads: 'none' })
+  t.after(() => one.shutdown())
+  one.handle('message', 'stream', { module, export: 'stream' })
+  const call = (kind: number) =>
+    one.request('one', 'stream', Uint8Array.of(kind), { ...PATIENT, stream: true })
+  for (const kind of [0, 1, 2, 3]) await assert.rejects(call(kind), { reason: 'threw' })
+  assert.equal((await (await call(4)).next()).value.text(), 'data')
 })
