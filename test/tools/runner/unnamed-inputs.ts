@@ -9,6 +9,7 @@ const WITHOUT_UNNAMED_INPUTS = [
   'test/integration/docs/api/declarations.ts',
   'test/integration/docs/examples/endings.release.test.ts',
   'test/integration/docs/examples/instances.ts',
+  'test/integration/docs/examples/programs.ts',
   'test/integration/docs/examples/run.release.test.ts',
   'test/integration/docs/examples/types.full.test.ts',
   'test/integration/docs/pages.ts',
