@@ -7,7 +7,6 @@
 /** These reach only the product, the documentation, temporary files, and files that their callers name. */
 const WITHOUT_UNNAMED_INPUTS = [
   'test/integration/docs/api/declarations.ts',
-  'test/integration/docs/examples/endings.release.test.ts',
   'test/integration/docs/examples/instances.ts',
   'test/integration/docs/examples/programs.ts',
   'test/integration/docs/examples/run.release.test.ts',
