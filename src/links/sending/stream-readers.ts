@@ -171,7 +171,7 @@ export class PartReader implements PartSink {
   dispose(): void {
     // A block that has read ahead and then returns must not end the process with an unhandled rejection.
     for (const { promise } of this.#reads) promise.catch(() => undefined)
-    if (this.#outcome === undefined) this.#fail(new InvalidArgument(DISPOSED))
+    this.#fail(new InvalidArgument(DISPOSED))
   }
 
   discard(reason: 'full' | 'timeout', detail: string): void {

@@ -52,6 +52,7 @@ export class StreamWindow {
   renew(unreadBytes: number, isReaderWaiting: boolean): number {
     let size = INITIAL_STREAM_WINDOW_BYTES
     while (size < MAX_STREAM_WINDOW_BYTES && size < 2 * (this.#readBytes + unreadBytes)) size *= 2
+    // Most calls end here, without a look at the memory.
     if (!this.#isWorthFrame(size, unreadBytes)) return 0
     size = Math.min(size, unreadBytes + this.#freeBytes - this.#lastPartBytes)
     if (isReaderWaiting) size = Math.max(size, INITIAL_STREAM_WINDOW_BYTES)

@@ -243,3 +243,40 @@ test('a disposal or an abort does not change an end that the application has see
     assert.equal(await next(), seen)
   }
 })
+
+test('a drain waits for a running stream, but not for the unread parts of a failed one', async () => {
+  const { open, link, a } = await scene()
+  const { parts, add } = await open()
+  const [reader] = a.links.sender.streams.open
+  await parts.next()
+  assert.equal(reader.isDone, false)
+  await add()
+  await link.send('failure dropped #last')
+  assert.equal(reader.isDone, true)
+})
+
+test('a reader that waits for each part gets a growing window', async () => {
+  const { open, link } = await scene({}, OWN_FEATURES)
+  const { parts, add } = await open()
+  await parts.next()
+  for (let i = 0; i < 4; i++) await Promise.all([parts.next(), add()])
+  await add(6)
+  assert.equal(link.isClosed, false)
+  const credits = link.frames
+    .filter(({ name }) => name === 'read')
+    .map(({ payload }) => payload.readUInt32BE())
+  assert.ok(credits.slice(0, 4).reduce((sum, credit) => sum + credit) > MAX_STREAM_WINDOW_BYTES)
+})
+
+test('while memory is short, a stream gets credit only when its reader waits', async () => {
+  const { open, link, run, memory } = await scene({}, OWN_FEATURES)
+  Object.assign(memory.parts, { maxBytes: 4 * EIGHTH })
+  const { parts, add } = await open()
+  await parts.next()
+  await run(1_000)
+  assert.equal(link.count('read'), 0)
+  const next = parts.next()
+  await run()
+  assert.equal(link.count('read'), 1)
+  await Promise.all([next, add()])
+})

@@ -119,3 +119,21 @@ test('a reader may overwrite a payload before it reads the next part', async () 
   })
   assert.equal(text, '한글')
 })
+
+test('ASCII within a character is an error, even if the rest of the character follows', async () => {
+  const read = await reader()
+  const [first, rest] = cut(Buffer.from('한'), [1])
+  await assert.rejects(read([first, Buffer.from('a'), rest], textOf), UNREADABLE)
+})
+
+test('a reader may stop within a character', async () => {
+  const { a, link, run } = await linked()
+  const call = a.links.sender.request('b', 't', '', { stream: true })
+  await run()
+  await link.send(encodeFrame(FRAME.chunk, link.numbersOf('request').at(-1), '', Uint8Array.of(0x61, 0xc3)))
+  const parts = await call
+  assert.ok('next' in parts)
+  assert.equal((await parts.next()).value.text(), 'a')
+  await parts.return()
+  assert.equal((await parts.next()).done, true)
+})
