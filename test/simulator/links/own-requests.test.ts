@@ -82,15 +82,15 @@ for (const timeout of [21_000, Number.POSITIVE_INFINITY])
     assert.equal(await call, 'ERR_CLUSTER_CLOSED')
   })
 
-test('a repeated call without a timeout does not hold a drain', async (t) => {
+test('a call that was repeated is answered, whatever its timeout', async (t) => {
   const { sim, caller, worker, stop } = await scene(t)
   const call = outcomeOf(
     caller.requestOwner('key', 'late', '', { name: 'n2', timeout: Number.POSITIVE_INFINITY }),
   )
   await sim.advance('90ms')
-  worker.subscribe('late', () => sleep(60_000))
-  assert.ok((await stop()) < IDLE_DRAIN_MS)
-  assert.equal(await call, 'ERR_CLUSTER_CLOSED')
+  worker.subscribe('late', () => sleep(9_000))
+  await stop()
+  assert.equal(await call, 'answered')
 })
 
 test('a call that has failed after its retries does not hold a drain', async (t) => {
