@@ -11,9 +11,13 @@ import type { MemoryBudget } from '../memory-budget.ts'
 
 /**
  * The share of the memory for parts up to which windows grow. Slow readers leave room for fast ones,
- * and the other half is for the initial windows.
+ * and the rest is for the initial windows.
  */
-const MAX_RESERVED_SHARE = { slow: 1 / 4, fast: 1 / 2 } as const
+const MAX_RESERVED_SHARE = { slow: 1 / 2, fast: 3 / 4 } as const
+/** One window takes at most this share of what is free, so that the first streams leave room for later ones. */
+const MAX_FREE_SHARE = 1 / 8
+/** Credit that lasts for 10 s no longer reserves memory: a feed may fall silent after a large snapshot. */
+const MAX_RESERVED_TICKS = 20
 
 /** What the windows of a process share. */
 export interface WindowPool {
@@ -30,6 +34,7 @@ export class StreamWindow {
   /** What the application has read recently. Each tick halves it. */
   #readBytes = 0
   #reservedBytes = 0
+  #ticksSinceRenewal = 0
 
   constructor(pool: WindowPool, initialBytes: number) {
     this.#pool = pool
@@ -54,16 +59,19 @@ export class StreamWindow {
     while (size < MAX_STREAM_WINDOW_BYTES && size < 2 * (this.#readBytes + unreadBytes)) size *= 2
     // Most calls end here, without a look at the memory.
     if (!this.#isWorthFrame(size, unreadBytes)) return 0
-    size = Math.min(size, unreadBytes + this.#freeBytes - this.#lastPartBytes)
+    size = Math.min(size, Math.floor(MAX_FREE_SHARE * (unreadBytes + this.#freeBytes - this.#lastPartBytes)))
     if (isReaderWaiting) size = Math.max(size, INITIAL_STREAM_WINDOW_BYTES)
     if (size < INITIAL_STREAM_WINDOW_BYTES || !this.#isWorthFrame(size, unreadBytes)) return 0
     const addedBytes = size - unreadBytes - this.#creditBytes
+    this.#ticksSinceRenewal = 0
     this.#setCredit(size - unreadBytes)
     return addedBytes
   }
 
   tick(): void {
     this.#readBytes = Math.floor(this.#readBytes / 2)
+    this.#ticksSinceRenewal += 1
+    this.#setCredit(this.#creditBytes)
   }
 
   close(): void {
@@ -80,7 +88,7 @@ export class StreamWindow {
     const { memory, reservedBytes } = this.#pool
     const share = MAX_RESERVED_SHARE[this.#readBytes >= MAX_STREAM_WINDOW_BYTES ? 'fast' : 'slow']
     const unusedBytes = Math.min(
-      Math.floor(share * memory.parts.maxBytes) - memory.parts.bytes,
+      share * memory.parts.maxBytes - memory.parts.bytes,
       memory.maxBytes - memory.bytes,
     )
     return unusedBytes - (reservedBytes - this.#reservedBytes)
@@ -88,7 +96,8 @@ export class StreamWindow {
 
   /** Any credit lets one more part arrive, which is probably as large as the last. */
   #setCredit(bytes: number): void {
-    const reserved = bytes > 0 ? Math.max(0, bytes + this.#lastPartBytes - INITIAL_STREAM_WINDOW_BYTES) : 0
+    const isExpected = bytes > 0 && this.#ticksSinceRenewal < MAX_RESERVED_TICKS
+    const reserved = isExpected ? Math.max(0, bytes + this.#lastPartBytes - INITIAL_STREAM_WINDOW_BYTES) : 0
     this.#pool.reservedBytes += reserved - this.#reservedBytes
     this.#reservedBytes = reserved
     this.#creditBytes = bytes

@@ -24,6 +24,7 @@ const DOWNLOADS: Record<string, [readers: number, sizes: number[], gapMs: number
   'that begin together': [400, times(6, () => 65_536), 0],
   'that begin in turn, with a header': [400, [100, ...times(6, () => 65_536)], 3],
   'of small parts': [400, times(20, () => 8_192), 0],
+  'of small parts that begin in turn': [400, times(40, () => 16_384), 3],
   'of large parts': [40, times(2, () => 2 ** 20), 0],
 }
 
@@ -73,11 +74,11 @@ test('a fast stream has the whole window beside 400 readers that have stopped', 
 })
 
 test('short responses end without their reader, so a batch can be opened before it is read', async (t) => {
-  const { sim, a, b } = await scene(t, {}, 2)
+  const { sim, a, b } = await scene(t, GATEWAY, 2)
   serve(b, 2)
   const sizes = times(50, () => 9_000)
   const streams = await sim.settled(
-    Promise.all(times(20, () => a.requestAny('file', sizes, { stream: true, timeout: 1_000 }))),
+    Promise.all(times(25, () => a.requestAny('file', sizes, { stream: true, timeout: 1_000 }))),
   )
   await sim.advance('10s')
   for (const parts of streams) assert.equal((await readAll(parts)).length, 50)

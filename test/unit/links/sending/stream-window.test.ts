@@ -55,8 +55,9 @@ test('sends credit after half of a small window, and after a quarter of the larg
 
 test('without free memory, only a waiting reader gets credit', () => {
   const shortages = [
-    ({ pool }: ReturnType<typeof scene>) => Object.assign(pool, { reservedBytes: 8 * MiB - 95 * KiB }),
-    ({ pool }: ReturnType<typeof scene>) => Object.assign(pool.memory.parts, { bytes: 8 * MiB }),
+    ({ pool }: ReturnType<typeof scene>) =>
+      Object.assign(pool, { reservedBytes: 16 * MiB - (8 * 32 + 63) * KiB }),
+    ({ pool }: ReturnType<typeof scene>) => Object.assign(pool.memory.parts, { bytes: 16 * MiB }),
     ({ pool }: ReturnType<typeof scene>) => Object.assign(pool.memory.held, { bytes: 64 * MiB }),
   ]
   for (const takeMemory of shortages) {
@@ -69,16 +70,16 @@ test('without free memory, only a waiting reader gets credit', () => {
   }
 })
 
-test('a fast reader gets memory that slow ones must leave, less the size of one part', () => {
+test('a fast reader gets an eighth of the memory that slow ones must leave', () => {
   const { pool, window, fill, renew } = scene()
-  pool.memory.parts.bytes = 16 * MiB - 200 * KiB
+  pool.memory.parts.bytes = 24 * MiB - 1_614 * KiB
   fill(8)
   window.onRead(511 * KiB)
   assert.equal(renew(10), 0)
   window.onRead(KiB)
   assert.equal(renew(10), 192)
-  for (let i = 0; i < 12; i++) window.onArrived(8 * KiB)
-  assert.equal(renew(), 96)
+  for (let i = 0; i < 13; i++) window.onArrived(8 * KiB)
+  assert.equal(renew(), (1_614 - 8) / 8 - (192 - 13 * 8))
 })
 
 test('reserves what may arrive beyond the initial window, until it has arrived or the stream ends', () => {
@@ -91,4 +92,15 @@ test('reserves what may arrive beyond the initial window, until it has arrived o
   renew()
   window.close()
   assert.equal(pool.reservedBytes, 0)
+})
+
+test('credit that is not used within 10 s reserves no memory until the next renewal', () => {
+  const { pool, window, roundTrip } = scene()
+  roundTrip()
+  for (let i = 0; i < 19; i++) window.tick()
+  assert.equal(pool.reservedBytes, 33 * KiB)
+  window.tick()
+  assert.equal(pool.reservedBytes, 0)
+  roundTrip()
+  assert.equal(pool.reservedBytes, 97 * KiB)
 })
