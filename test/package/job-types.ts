@@ -61,6 +61,14 @@ interface Overloaded {
 
 export const overloadedMock = (mock: Overloaded): Pick<Cluster, 'requestAny'> => mock
 
+interface Streams<Part> {
+  requestAny(topic: 'add', payload: number, options: { stream: true }): Promise<ReplyStream<Part>>
+}
+
+export const narrowed = (cluster: Cluster): Streams<Reply> => cluster
+export const typedNarrowed = (counter: Counter): Streams<Sum> => counter
+export const flagOf = (options: Parameters<Cluster['requestAny']>[2]) => options?.stream
+
 // As for `request()`
 
 const streamed = { stream: true, timeout: 60_000, maxWait: 1_000 }
