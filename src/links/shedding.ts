@@ -18,7 +18,7 @@ const AVERAGED_CALLS = 16
  * Jobs are long if they take this share of their time on average. They start and miss their time in waves,
  * so their overload lasts for several average durations after a miss.
  */
-const LONG_JOBS = { minShare: 1 / 3, overloadedDurations: 4 } as const
+const LONG_JOBS = { minShare: 1 / 2, averagedJobs: 32, overloadedDurations: 4 } as const
 
 export interface Timed {
   readonly arrivedAt: number
@@ -36,7 +36,6 @@ export function expiryOf({ arrivedAt, deadline }: Timed): number {
 export class Shedding {
   /** No waiting request expires earlier. */
   expiresAt = Number.POSITIVE_INFINITY
-  readonly #kind: 'requests' | 'jobs'
   readonly #since: number
   #intervalAt: number
   #starts = 0
@@ -49,13 +48,18 @@ export class Shedding {
   #calls = 0
   #handlerMs = 0
   #deviationMs = 0
+  #jobs = 0
+  /** The average share of its own time that a job has taken. It stays 0 for ordinary requests. */
+  #jobShare = 0
   #missedAt = Number.NEGATIVE_INFINITY
 
   /** `last` belongs to a backlog of the topic that has ended during an overload. */
-  constructor(now: number, last?: Shedding, kind: 'requests' | 'jobs' = 'requests') {
-    this.#kind = kind
+  constructor(now: number, last?: Shedding) {
     this.#since = this.#intervalAt = now
-    if (!last?.isOverloaded(now)) return
+    if (last === undefined) return
+    this.#jobs = last.#jobs
+    this.#jobShare = last.#jobShare
+    if (!last.isOverloaded(now)) return
     this.#calls = last.#calls
     this.#handlerMs = last.#handlerMs
     this.#deviationMs = last.#deviationMs
@@ -72,7 +76,7 @@ export class Shedding {
   }
 
   isOverloaded(now: number): boolean {
-    const jobsMs = this.#kind === 'jobs' ? LONG_JOBS.overloadedDurations * this.#handlerMs : 0
+    const jobsMs = this.#jobShare >= LONG_JOBS.minShare ? LONG_JOBS.overloadedDurations * this.#handlerMs : 0
     return now - this.#missedAt <= Math.max(OVERLOADED_MS, jobsMs)
   }
 
@@ -114,9 +118,19 @@ export class Shedding {
     this.#deviationMs += weight * (Math.abs(elapsedMs - this.#handlerMs) - this.#deviationMs)
   }
 
-  /** A running job has timed out. Without it, the average would cover only the jobs that were short enough. */
-  onCut({ arrivedAt, deadline }: Timed): void {
+  onJobFinished({ arrivedAt, deadline }: Timed, elapsedMs: number): void {
+    this.onFinished(elapsedMs)
+    this.#countJob(Math.min(1, elapsedMs / Math.max(1, deadline - arrivedAt)))
+  }
+
+  /** A running job has timed out. Without it, the averages would cover only the jobs that were short enough. */
+  onJobCut({ arrivedAt, deadline }: Timed): void {
+    this.#countJob(USABLE_SHARE)
     if (this.#isLongJob(deadline - arrivedAt)) this.onFinished(USABLE_SHARE * (deadline - arrivedAt))
+  }
+
+  #countJob(share: number): void {
+    this.#jobShare += (share - this.#jobShare) / Math.min(LONG_JOBS.averagedJobs, ++this.#jobs)
   }
 
   /** The time that a slow call takes, or 0 without an overload. */
@@ -129,7 +143,6 @@ export class Shedding {
 
   /** A timeout that the measured jobs would often miss belongs to another kind of job. */
   #isLongJob(timeMs: number): boolean {
-    if (this.#kind !== 'jobs') return false
-    return this.#handlerMs >= LONG_JOBS.minShare * timeMs && this.#handlerMs + this.#deviationMs < timeMs
+    return this.#jobShare >= LONG_JOBS.minShare && this.#handlerMs + this.#deviationMs < timeMs
   }
 }

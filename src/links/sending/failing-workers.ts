@@ -6,6 +6,7 @@
  * are failing, the queue avoids it: the worker gets only a single job now and then, which shows whether
  * it has recovered.
  */
+import { TICK_INTERVAL_MS } from '../frames/protocol.ts'
 
 const MAX_FAILURES_IN_ROW = 5
 /**
@@ -15,8 +16,11 @@ const MAX_FAILURES_IN_ROW = 5
 const TOLERANCE = { perFailure: 2, keptPerSuccess: 0.97 } as const
 /** After a failure, an avoided worker is skipped for this many jobs for each worker of the queue. */
 const SKIPPED_JOBS_PER_WORKER = 4
-/** Long jobs may hold all other workers, so an avoided one also gets a job if jobs wait and none succeeds for 10 s. */
-const MAX_STILL_TICKS = 20
+/**
+ * Long jobs may hold all other workers, so an avoided one also gets a job if the queue stands still
+ * for this time, or for this share of the oldest job's timeout.
+ */
+const MAX_STILL = { ms: 10_000, share: 1 / 3 } as const
 
 /** How the last jobs of a worker have ended. */
 export class WorkerHealth {
@@ -43,7 +47,7 @@ export class FailingWorkers {
   #workers: readonly JudgedWorker[] = []
   #avoided: readonly JudgedWorker[] = []
   #toleratedFailures = 0
-  /** Undefined unless a job has had to wait since the last success, and since the last job of a failing worker. */
+  /** Undefined unless a job has had to wait since one has succeeded, found a place, or gone to a failing worker. */
   #stillTicks: number | undefined
 
   get hasFailures(): boolean {
@@ -69,6 +73,11 @@ export class FailingWorkers {
     this.#stillTicks ??= 0
   }
 
+  /** A waiting job has found a place. */
+  onPlaced(): void {
+    this.#stillTicks = undefined
+  }
+
   /** `isRepeated`: another worker has refused the job. */
   onSent({ health }: JudgedWorker, isRepeated: boolean): void {
     if (health.isFailing) this.#stillTicks = undefined
@@ -86,6 +95,8 @@ export class FailingWorkers {
     health.failuresInRow += 1
     if (health.isFailing || health.failuresInRow < this.#maxFailures) return
     health.isFailing = true
+    // The cause may still be a series of invalid jobs, so the first pause is short.
+    health.jobsToSkip = this.#workers.length
     this.#selectAvoided()
   }
 
@@ -97,12 +108,16 @@ export class FailingWorkers {
       TOLERANCE.perFailure * failures,
     )
     health.failuresInRow = 0
+    // If all workers were failing, their common cause has ended.
+    if (health.isFailing && this.#avoided.length === 0)
+      for (const worker of this.#workers) worker.health.failuresInRow = 0
     this.#stillTicks = undefined
     if (health.isFailing || (failures > 0 && this.#avoided.length > 0)) this.#selectAvoided()
   }
 
-  tick(): void {
-    if (this.#stillTicks === undefined || ++this.#stillTicks < MAX_STILL_TICKS) return
+  tick(timeoutMs = Number.POSITIVE_INFINITY): void {
+    const maxTicks = Math.min(MAX_STILL.ms, MAX_STILL.share * timeoutMs) / TICK_INTERVAL_MS
+    if (this.#stillTicks === undefined || ++this.#stillTicks < maxTicks) return
     for (const worker of this.#avoided) {
       worker.health.isJobDue = true
       worker.updateWaiting()

@@ -198,12 +198,13 @@ export class JobQueue implements JobOwner {
   onExpired(job: Job): void {
     this.#shedding.onMissed(this.#context.environment.now())
     if (job.worker === undefined) this.#refuseLate(job)
-    else this.#shedding.onCut(timesOf(job))
+    else if (this.waiting.length > 0) this.#shedding.onJobCut(timesOf(job))
   }
 
-  onResponded({ sentAt }: Job): void {
+  onResponded(job: Job): void {
+    const { sentAt } = job
     if (this.waiting.length > 0 && sentAt !== undefined)
-      this.#shedding.onFinished(this.#context.environment.now() - sentAt)
+      this.#shedding.onJobFinished(timesOf(job), this.#context.environment.now() - sentAt)
   }
 
   release(job: Job): void {
@@ -227,11 +228,12 @@ export class JobQueue implements JobOwner {
     const count = Math.min(places, Math.max(1, share - worker.pendingJobs))
     const sent: Job[] = []
     for (let job = this.waiting.oldest; job !== undefined && sent.length < count; job = this.waiting.oldest) {
-      if (now >= job.expiresAt || this.#shedding.isRisky(timesOf(job), now)) {
+      if (this.#shedding.isRisky(timesOf(job), now)) {
         this.onExpired(job)
         continue
       }
       this.#shedding.onStarted(now)
+      this.failing.onPlaced()
       this.release(job)
       this.#send(job, worker)
       sent.push(job)
@@ -256,7 +258,7 @@ export class JobQueue implements JobOwner {
     for (const one of this.#destinations) if (one.member !== undefined) one.watch()
     this.#wasUsed = false
     if (this.waiting.length > 0) this.failing.onWaiting()
-    this.failing.tick()
+    this.failing.tick(this.waiting.oldest?.call.timeout)
   }
 
   update(): void {
@@ -332,7 +334,7 @@ export class JobQueue implements JobOwner {
     this.#context.wakeAt(job.expiresAt)
     this.#context.memory.jobs.bytes += job.size
     if (this.waiting.length > 1) return
-    this.#shedding = new Shedding(this.#context.environment.now(), this.#shedding, 'jobs')
+    this.#shedding = new Shedding(this.#context.environment.now(), this.#shedding)
     for (const worker of this.#workers) worker.setWaiting(true)
   }
 

@@ -5,6 +5,8 @@ import type { Cluster } from 'folkmoot'
 import { never, readAll, scene, sleep, times } from './job-scene.ts'
 
 const LONG = { timeout: 3_600_000 }
+/** Two workers take turns until one has failed five jobs. It is skipped twice, and fails a sixth. */
+const UNTIL_AVOIDED = 13
 const ignore = () => undefined
 
 function fail(): never {
@@ -36,7 +38,7 @@ test('after five failures, a worker gets few jobs and causes one warning, until 
   const { sim, send, broken, warnings } = await outage(t)
   assert.equal(await send(8), 4)
   assert.deepEqual(warnings, [])
-  assert.equal(await send(2), 1)
+  assert.equal(await send(5), 2)
   assert.equal(await send(90), 10)
   assert.equal(warnings.length, 1)
   assert.match(warnings[0], /worker "n3" keeps failing the jobs of topic "job".*모델 서버.+is down$/)
@@ -44,7 +46,7 @@ test('after five failures, a worker gets few jobs and causes one warning, until 
   await send(9)
   assert.equal(await send(10), 5)
   broken.handler = fail
-  assert.equal(await send(16), 5, 'the next outage is detected as quickly')
+  assert.equal(await send(18), 6, 'the next outage is detected as quickly')
   await sim.advance(10)
   assert.equal(warnings.length, 1)
 })
@@ -52,7 +54,7 @@ test('after five failures, a worker gets few jobs and causes one warning, until 
 test('a caller remembers failures through a pause, but not for ever', async (t) => {
   const { sim, send } = await outage(t)
   await sim.advance('2m')
-  await send(10)
+  await send(UNTIL_AVOIDED)
   await sim.advance('4m')
   assert.equal(await send(6), 0)
   await sim.advance('6m')
@@ -61,7 +63,7 @@ test('a caller remembers failures through a pause, but not for ever', async (t) 
 
 test('a restarted worker gets its share at once', async (t) => {
   const { sim, send } = await outage(t)
-  await send(10)
+  await send(UNTIL_AVOIDED)
   const node = sim.nodes[2]
   node.kill()
   await sim.settled(node.boot({}))
@@ -81,40 +83,40 @@ test('if all workers fail, they share the jobs, and none waits', async (t) => {
 
 test('a failing worker gets the waiting jobs once it is the only one', async (t) => {
   const { sim, healthy, broken, send, sendBatch } = await outage(t)
-  await send(10)
+  await send(UNTIL_AVOIDED)
   healthy.handler = never
   void sendBatch(24)
   await sim.advance('1s')
-  assert.equal(broken.calls, 5)
+  assert.equal(broken.calls, 6)
   sim.nodes[1].kill()
   await sim.advance('3s')
-  assert.equal(broken.calls, 25)
+  assert.equal(broken.calls, 26)
 })
 
 test('while long jobs hold the others, a failing worker gets a job every 10 s, and all places after a success', async (t) => {
   const { sim, a, healthy, broken, send, sendBatch, failure } = await outage(t)
-  await send(10)
+  await send(UNTIL_AVOIDED)
   healthy.handler = never
   void sendBatch(20)
   assert.match((await failure(a.requestAny('job'))).message, /\(full\): worker "n3" keeps failing/)
   await sim.advance('20s')
-  assert.equal(broken.calls, 5 + 2)
+  assert.equal(broken.calls, 6 + 2)
   broken.handler = () => sleep(4_000)
   await sim.advance('7s')
-  assert.equal(broken.calls, 7 + 1)
+  assert.equal(broken.calls, 8 + 1)
   await sim.advance('4s')
-  assert.equal(broken.calls, 8 + 4)
+  assert.equal(broken.calls, 9 + 4)
 })
 
 test('a recovered worker fills its places before its first long job ends, also with a short maxWait', async (t) => {
   const { sim, a, healthy, broken, send } = await outage(t)
-  await send(10)
+  await send(UNTIL_AVOIDED)
   healthy.handler = broken.handler = never
   for (let i = 0; i < 60; i++) {
     a.requestAny('job', '', { ...LONG, maxWait: 20 }).catch(ignore)
     await sim.advance('1s')
   }
-  assert.equal(broken.calls, 5 + 4)
+  assert.equal(broken.calls, 6 + 4)
 })
 
 async function* endless() {
@@ -124,7 +126,7 @@ async function* endless() {
 
 test('the first part of a stream shows the recovery of a worker that has failed at once', async (t) => {
   const { a, healthy, broken, send } = await outage(t)
-  await send(10)
+  await send(UNTIL_AVOIDED)
   broken.handler = endless
   await send(9, () => a.requestAny('job', '', { stream: true }))
   healthy.handler = endless
@@ -138,13 +140,13 @@ test('a worker that fails after a first part is avoided until a stream ends with
     yield 'first'
     fail()
   }
-  assert.equal(await send(10 + 27, () => readAll(open())), 5 + 3)
+  assert.equal(await send(UNTIL_AVOIDED + 27, () => readAll(open())), 6 + 3)
   broken.handler = async function* () {
     yield 'first'
     await sleep(5)
   }
   await send(9, async () => (await open()).return())
-  assert.ok((await send(10, () => readAll(open()))) >= 4)
+  assert.ok((await send(4, () => readAll(open()))) >= 2)
 })
 
 test('a series of invalid jobs raises the limit for a while', async (t) => {
@@ -158,5 +160,44 @@ test('a series of invalid jobs raises the limit for a while', async (t) => {
   await succeed(2)
   assert.equal(await send(16), 8)
   await succeed(120)
-  assert.equal(await send(16), 5)
+  assert.equal(await send(18), 6)
+})
+
+test('when an outage of all workers ends, the first success clears them all', async (t) => {
+  const { sim, healthy, broken, send, sendBatch } = await outage(t)
+  healthy.handler = fail
+  await send(60)
+  healthy.handler = broken.handler = () => sleep(50)
+  await send(1)
+  await sim.settled(sendBatch(8), 80)
+})
+
+test('a job with a short timeout gets an avoided worker in time, if long jobs hold the others', async (t) => {
+  const { sim, a, healthy, broken, send, sendBatch } = await outage(t)
+  await send(UNTIL_AVOIDED)
+  healthy.handler = never
+  broken.handler = () => sleep(2_000)
+  void sendBatch(4)
+  assert.equal((await sim.settled(a.requestAny('job'))).from, 'n3')
+})
+
+test('during a batch, a worker that fails slowly gets one job at a time, and a cancellation does not clear it', async (t) => {
+  const { sim, a, healthy, broken, send, sendBatch } = await outage(t)
+  await send(UNTIL_AVOIDED)
+  broken.handler = () => sleep(1_000).then(fail)
+  assert.equal(await send(9, () => a.requestAny('job', '', { timeout: 50 })), 1)
+  healthy.handler = () => sleep(100)
+  await sim.settled(sendBatch(120))
+  assert.equal(broken.calls, 7 + 3)
+})
+
+test('a long outage causes one warning, also if the workers change', async (t) => {
+  const { sim, a, send, warnings } = await outage(t)
+  for (let i = 0; i < 3; i++) {
+    await send(UNTIL_AVOIDED)
+    await sim.advance('4m')
+  }
+  serve(a, () => 'ok')
+  await send(UNTIL_AVOIDED)
+  assert.equal(warnings.length, 1)
 })

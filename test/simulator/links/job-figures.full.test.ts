@@ -82,3 +82,13 @@ test('short jobs with short timeouts are not judged by the long jobs of their to
     max: 0.18,
   })
 })
+
+test('below the capacity, jobs with long timeouts do not make short jobs count as long', async (t) => {
+  const vary: Load['vary'] = ({ draw }) =>
+    draw < 0.5 ? { ms: 300, timeout: 5_000 } : { ms: 4_000, timeout: 60_000 }
+  assertShare(
+    t,
+    failedShare(await play({ ...HEALTHY, callers: 1, workers: 2, meanMs: 2_150, load: 0.85, vary })),
+    { max: 0.1 },
+  )
+})

@@ -58,7 +58,9 @@ test('a job that a worker returns after maxWait goes to no other worker', async 
   c.subscribe('job', () => 'too late')
   await sim.advance('2s')
   sim.nodes[1].unblock()
+  const from = sim.now
   assert.equal((await failure(job)).mayHaveRun, false)
+  assert.ok(sim.now - from < 20)
 })
 
 test('maxWait must be a positive number, and belongs to requestAny()', async (t) => {

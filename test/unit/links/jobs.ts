@@ -1,6 +1,6 @@
 /** What the tests of jobs and streams share. */
 import { MODE } from '../../../src/links/frames/protocol.ts'
-import type { SendOptions } from '../../../src/links/sending/sender.ts'
+import type { JobOptions } from '../../../src/links/sending/sender.ts'
 import { MiB } from './scene.ts'
 import type { Script } from './scripted.ts'
 
@@ -10,7 +10,7 @@ export const SMALL_BUDGET = { memoryLimitBytes: 32 * MiB }
 /** Calls `requestAny()` with all members as workers. The state is `pending`, `resolved` or an error's message. */
 export function submit(
   { a, world }: Pick<Script, 'a' | 'world'>,
-  options?: SendOptions,
+  options?: JobOptions,
   payload: unknown = '',
 ) {
   const { sender } = a.links

@@ -255,3 +255,45 @@ test('a job that is refused for lack of memory leaves the waiting jobs and their
   assert.equal(memory.jobs.bytes, bytes)
   assert.equal(sender.jobs.waitingJobs, 1)
 })
+
+test('a job fails at its maxWait, also between two ticks', async () => {
+  const { add, run } = await scene(1)
+  await add()
+  const job = await add({ maxWait: 30 })
+  await run(29)
+  assert.equal(job.state, 'pending')
+  await run(3)
+  assert.match(job.state, /\(full\)/)
+})
+
+test('a failing worker is not avoided in favor of an older process that has no handler', async () => {
+  const { add, links, chosen } = await scene(2, OWN_FEATURES & ~FEATURE.jobs)
+  for (let i = 0; i < 12; i++) {
+    const job = await add()
+    for (let link = chosen(); link !== undefined; link = chosen())
+      await link.send(link === links[0] ? 'failure threw #last' : 'failure no-subscriber #last')
+    assert.match(job.state, /\(threw\)/, `job ${i}`)
+  }
+})
+
+test('at most 256 idle queues are kept for their failures', async () => {
+  const { a, world, link, run } = await scene(1)
+  const { sender } = a.links
+  const query = {
+    isDraining: () => false,
+    members: () => world.members,
+    drainingMembers: () => undefined,
+    explainNoWorker: () => 'none',
+  }
+  const keys = numbers(260).map(String)
+  for (const key of keys) {
+    const failed = assert.rejects(sender.requestAny(sender.jobs.create('t', key, query), ''), {
+      reason: 'threw',
+    })
+    await run()
+    await link.send('failure threw #last')
+    await failed
+  }
+  await run(30_000)
+  assert.equal(keys.filter((key) => sender.jobs.find('t', key)).length, 256)
+})
