@@ -27,9 +27,10 @@ import { bytesOf } from '../../../support/fake-socket.ts'
 
 /**
  * The fingerprint of each protocol. A released one may only gain what its first release ignores:
- * protocol 2 has the optional `hasUncountedLoss`, and wider histograms after 2^32 samples.
+ * protocol 2 has the optional `hasUncountedLoss`, `missingSeeds`, `dnsCode` and `key` of a link, and
+ * wider histograms after 2^32 samples.
  */
-const FINGERPRINTS: Record<number, string> = { 1: '969c630b840aed4e', 2: '95b8096a8aa16e0e' }
+const FINGERPRINTS: Record<number, string> = { 1: '969c630b840aed4e', 2: '0097a437cb207721' }
 
 const ROOTS = {
   'workers/share/mail.ts': ['ToHost', 'ToAttached', 'TagsSet'],
