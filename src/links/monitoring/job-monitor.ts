@@ -60,6 +60,11 @@ export class JobMonitor {
     environment.jobsFailing(topic, detail)
   }
 
+  /** A worker that has started late ends the incident. If it does not match, the next job is refused again. */
+  onTopicChanged(topic: string): void {
+    if (this.#refusals.get(topic)?.reason === 'no-subscriber') this.#refusals.delete(topic)
+  }
+
   /** A job that has a long timeout, or that its signal ends, is not refused when its topic is misspelled. */
   tick(): void {
     this.#ticksSinceCheck = (this.#ticksSinceCheck + 1) % TICKS_BETWEEN_CHECKS

@@ -271,3 +271,13 @@ describe('with many topics', () => {
     assert.equal((await metric('places.limit', worker)).late, undefined)
   })
 })
+
+test('a worker that starts late ends the incident, and one of another topic does not', async (t) => {
+  const { sim, workers, send, doctor } = await start(t, ignore)
+  send('resize')
+  await sim.advance('7s')
+  await sim.settled(workers[0].cluster.subscribe('crop', ignore).ready)
+  assert.match(await doctor(), /^problem topic "resize": no worker/)
+  await sim.settled(workers[0].cluster.subscribe('resize', ignore).ready)
+  assert.equal(await doctor(), '')
+})
