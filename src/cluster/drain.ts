@@ -16,12 +16,12 @@ import type { ActorClient } from './actor-client.ts'
 import type { MainThread } from './environment.ts'
 import type { Handlers } from './events/handler-threads.ts'
 import type { Listeners } from './events/listeners.ts'
-import type { Jobs } from './jobs.ts'
 import type { ClusterLog } from './log.ts'
 import type { OwnTags } from './own-tags.ts'
 import { describeBusy, type PendingWork, pendingWork } from './pending-work.ts'
 import { ReaderWatch } from './reader-watch.ts'
-import { abandonedWork, describeLateJobs, describeRunningLoops } from './unfinished-work.ts'
+import type { Tasks } from './tasks.ts'
+import { abandonedWork, describeLateTasks, describeRunningLoops } from './unfinished-work.ts'
 
 export interface DrainOptions {
   /**
@@ -86,8 +86,8 @@ export interface DrainContext {
 
 /** What a drain shares with the leave and the shutdown. */
 interface DrainOwner {
-  readonly jobs: Jobs
-  readonly retries: Jobs
+  readonly tasks: Tasks
+  readonly retries: Tasks
   /** The drain aborts it when it is over. An earlier abort rejects the drain. */
   readonly over: AbortController
   leave(): Promise<{ told: number }>
@@ -100,7 +100,7 @@ interface DrainOwner {
 interface Causes {
   /** What it was waiting for when its time ran out. */
   readonly pending: readonly string[]
-  readonly lateJobs: readonly string[]
+  readonly lateTasks: readonly string[]
   /** The messages that may be missing. */
   readonly losses: readonly string[]
   readonly runningLoops: string
@@ -127,8 +127,8 @@ export class Drain {
       mainThread.now,
       milliseconds,
     )
-    const { jobs, retries } = this.#owner
-    const sources = { ...this.#context, readers, jobs, retries, deadline: startedAt + milliseconds, signal }
+    const { tasks, retries } = this.#owner
+    const sources = { ...this.#context, readers, tasks, retries, deadline: startedAt + milliseconds, signal }
     const [beforeLeave, afterLeave] = [pendingWork(sources, false), pendingWork(sources, true)]
     const stoppedHandlers: string[] = []
     handlers.onDiscarded = (name) => stoppedHandlers.push(name)
@@ -151,7 +151,7 @@ export class Drain {
       const wasInTime = !isUntilLate && (await this.#workDone(beforeLeave, false, passed))
       // Work that has missed the deadline can still end during the leave.
       let pending = wasInTime ? [] : describeBusy(beforeLeave)
-      const lateJobs = jobs.names
+      const lateTasks = tasks.names
       const isPublished = await Promise.race([published, passed.then(() => false)])
       await Promise.race([dialsArrived, passed])
       const { told } = await this.#owner.leave()
@@ -171,7 +171,7 @@ export class Drain {
         readers.running.filter((one) => isFinished || !readers.busy.includes(one)),
       )
       if (how !== 'done')
-        await this.#owner.warn(drainWarning(how, error, { pending, lateJobs, losses, runningLoops }), true)
+        await this.#owner.warn(drainWarning(how, error, { pending, lateTasks, losses, runningLoops }), true)
       else if (runningLoops !== '')
         await this.#owner.warn(`drain: the result is "done". ${runningLoops}`, false)
       return { how, error, isPublished, told }
@@ -276,12 +276,12 @@ function resultOf(ofUntil: Drained['how'], isLate: boolean, mayLackMessages: boo
 }
 
 function drainWarning(how: keyof typeof PROBLEMS, error: unknown, causes: Causes): string {
-  const { pending, lateJobs, losses, runningLoops } = causes
+  const { pending, lateTasks, losses, runningLoops } = causes
   const problem = how === 'undelivered' && losses.length > 0 ? losses.join('; ') : PROBLEMS[how]
   return [
     `drain: the result is "${how}": ${problem}${how === 'failed' ? `: ${messageOf(error)}` : ''}`,
     how === 'undelivered' || pending.length === 0 ? '' : `It was still waiting for ${pending.join('; ')}`,
-    describeLateJobs(lateJobs),
+    describeLateTasks(lateTasks),
     // The shutdown does not warn after a drain that has, so every result names the losses.
     how === 'undelivered' || losses.length === 0 ? '' : `In addition, ${losses.join('; ')}`,
     runningLoops,

@@ -8,8 +8,8 @@ import { PRESENCE_TOPIC_PREFIX } from '../util/presence-topic.ts'
 import type { MainThread } from './environment.ts'
 import type { Handlers } from './events/handler-threads.ts'
 import type { Listeners } from './events/listeners.ts'
-import type { Jobs } from './jobs.ts'
 import type { ReaderWatch } from './reader-watch.ts'
+import type { Tasks } from './tasks.ts'
 import { describeReader, phrase, quote } from './unfinished-work.ts'
 
 /** One kind of work. A drain waits twice, before and after its leave, and makes the list anew for each wait. */
@@ -31,8 +31,8 @@ export interface WorkSources {
   readonly handlers: Handlers
   readonly listeners: Listeners
   readonly readers: ReaderWatch
-  readonly jobs: Jobs
-  readonly retries: Jobs
+  readonly tasks: Tasks
+  readonly retries: Tasks
   /** The deadline of the drain, by `mainThread.now()`. */
   readonly deadline: number
   /** Aborted when the drain is over. */
@@ -40,7 +40,7 @@ export interface WorkSources {
 }
 
 export function pendingWork(sources: WorkSources, hasLeft: boolean): PendingWork[] {
-  const { mainThread, links, handlers, listeners, readers, jobs, retries, deadline, signal } = sources
+  const { mainThread, links, handlers, listeners, readers, tasks, retries, deadline, signal } = sources
   const { sender, receiver, ending, memory } = links
   const queries = () => listeners.openQueries.filter(({ state }) => !hasLeft || state === 'running')
   const passed = (date: number) => mainThread.sleep(Math.max(0, date - mainThread.date()), signal)
@@ -81,8 +81,8 @@ export function pendingWork(sources: WorkSources, hasLeft: boolean): PendingWork
       ...named('loops over', () => readers.busy.map(describeReader)),
       holdsDrain: () => readers.poll(hasLeft ? 'all' : 'present'),
     },
-    // The warning has a sentence of its own for the jobs of leaders, with their remedy.
-    { isBusy: () => !jobs.isIdle, describe: () => [], ended: () => jobs.ended() },
+    // The warning has a sentence of its own for the tasks of leaders, with their remedy.
+    { isBusy: () => !tasks.isIdle, describe: () => [], ended: () => tasks.ended() },
     {
       ...named('the requests', () => [
         ...sender.requests

@@ -9,7 +9,7 @@ const MAX_NAMES = 3
 /** Longer names are shortened, so that every kind of work fits in one line of the log. */
 const MAX_NAME_CHARS = 64
 
-interface Parts {
+interface Components {
   readonly links: Links
   readonly handlers: Handlers
 }
@@ -23,7 +23,7 @@ export function abandonedWork(readers: readonly MessageReader[], stopped: readon
 }
 
 /** The received messages and events that a shutdown would discard now. */
-export function unhandledMessages({ links, handlers }: Parts): string[] {
+export function unhandledMessages({ links, handlers }: Components): string[] {
   return [
     ...phrase('messages that were waiting for handlers of', links.receiver.inbox.behindTopics.map(quote)),
     ...phrase('calls of handlers in threads of', handlers.namesWithMessages.map(quote)),
@@ -31,7 +31,7 @@ export function unhandledMessages({ links, handlers }: Parts): string[] {
 }
 
 /** The published messages that a shutdown would discard now. Without a leave, the subscribers report those. */
-export function unsentMessages({ links }: Parts, hasLeft: boolean): string[] {
+export function unsentMessages({ links }: Components, hasLeft: boolean): string[] {
   const queues = links.sender.peers.filter(({ mayReceive, ledger }) => mayReceive && ledger.hasQueuedMessages)
   return [
     ...phrase('messages that were queued for', hasLeft ? queues.map(({ name }) => quote(name)) : []),
@@ -45,7 +45,7 @@ export function describeRunningLoops(readers: readonly MessageReader[]): string 
   return `A job is still running in ${loops}. To wait for it, abort the iterator's signal in until and await the loop there, or use subscribe()`
 }
 
-export function describeLateJobs(names: readonly string[]): string {
+export function describeLateTasks(names: readonly string[]): string {
   if (names.length === 0) return ''
   const calls = listOf(names.map((name) => `lead(${quote(name)})`))
   return `${calls} did not end in time. Check that the work stops at its signal, and that the store responds`

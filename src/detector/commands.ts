@@ -21,7 +21,7 @@ const UTF8 = new TextEncoder()
 /** In-flight pings of `cluster.ping()`. Further ones are rejected. */
 const MAX_PENDING_PINGS = 256
 
-export interface CommandParts {
+export interface CommandComponents {
   awareness: Awareness
   indirectPings: IndirectPings
   pathStats: PathStats
@@ -34,17 +34,17 @@ export interface CommandParts {
 
 export class DetectorCommands {
   readonly #context: DetectorContext
-  readonly #parts: CommandParts
+  readonly #components: CommandComponents
   /** In-flight pings of `cluster.ping()`. */
   #pings = 0
 
-  constructor(context: DetectorContext, parts: CommandParts) {
+  constructor(context: DetectorContext, components: CommandComponents) {
     this.#context = context
-    this.#parts = parts
+    this.#components = components
   }
 
   run(id: number, command: DetectorCommand): void {
-    const { completedPings, pathStats } = this.#parts
+    const { completedPings, pathStats } = this.#components
     switch (command.type) {
       case 'ping':
         return this.#ping(id, command)
@@ -82,7 +82,7 @@ export class DetectorCommands {
   }
 
   #coordinateOf(name: string): Coordinate | undefined {
-    const { coordinates } = this.#parts
+    const { coordinates } = this.#components
     const key = keyOf(name)
     return this.#context.self.key === key ? coordinates?.own : coordinates?.of(key)
   }
@@ -116,7 +116,8 @@ export class DetectorCommands {
 
   #report(): Report {
     const { counters, probeList, lateness, clock } = this.#context
-    const { awareness, indirectPings, pathStats, pathMtu, mismatches, coordinates, mainThread } = this.#parts
+    const { awareness, indirectPings, pathStats, pathMtu, mismatches, coordinates, mainThread } =
+      this.#components
     return counters.report({
       'memberlist.health.score': awareness.score,
       'extra-wait': Math.round(lateness.detectionSlackMs),

@@ -1,5 +1,5 @@
 /**
- * The services shared by all parts of the detector. None of them decides whether a peer is alive.
+ * The services shared by all components of the detector. None of them decides whether a peer is alive.
  */
 import type { Clock } from '../mail/actor.ts'
 import { LocalNode } from '../mail/local-node.ts'

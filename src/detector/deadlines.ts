@@ -7,9 +7,9 @@
  *     time is up --> wake --> socket is read --> ack: cancelled
  *                                            '-> wake: expired
  */
-import type { Clock, TimedPart } from '../mail/actor.ts'
+import type { Clock, TimedComponent } from '../mail/actor.ts'
 
-export class DeadlineQueue implements TimedPart {
+export class DeadlineQueue implements TimedComponent {
   readonly #clock: Clock
   readonly #length: number
   readonly #running = new Map<number, { endsAt: number; onEnd: () => void }>()

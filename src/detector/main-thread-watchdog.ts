@@ -7,7 +7,7 @@
  *        ^                                                                   |
  *        '-- heartbeats for half a second, or for `after` if it is shorter --'
  */
-import type { TimedPart } from '../mail/actor.ts'
+import type { TimedComponent } from '../mail/actor.ts'
 import type { DetectorContext } from './context.ts'
 import type { IndirectPings } from './probe/indirect-pings.ts'
 import type { Prober } from './probe/prober.ts'
@@ -144,7 +144,7 @@ export class MainThreadWatchdog {
  * silent until the main thread recovers: it sends no acks, indirect pings or probes. Gossip does
  * the same for its streams and refutations.
  */
-export class MainThreadPolicy implements TimedPart {
+export class MainThreadPolicy implements TimedComponent {
   readonly #context: DetectorContext
   readonly #prober: Prober
   readonly #indirectPings: IndirectPings

@@ -17,7 +17,7 @@
  * Tags and news also go to suspects, which may only lack CPU time, and are repeated until a peer is gone.
  * A peer that promises a second ack counts only with that one: see `gossip/local/tags-notice.ts`.
  */
-import type { TimedPart } from '../mail/actor.ts'
+import type { TimedComponent } from '../mail/actor.ts'
 import { MAX_NOTIFIED_PEERS } from '../util/stress.ts'
 import { LONG_AGO, NEVER } from '../util/time.ts'
 import { checksumFor } from '../wire/framing/framing.ts'
@@ -60,7 +60,7 @@ interface Receiver {
 /** The number of peers that have acknowledged and that are pending, and the incarnation of the notice. */
 type OnProgress = (acked: number, awaited: number, incarnation: number | undefined) => void
 
-export class PeerNotice implements TimedPart {
+export class PeerNotice implements TimedComponent {
   readonly #context: DetectorContext
   /** The prefix of its counters. */
   readonly #name: keyof typeof MAX_ATTEMPTS

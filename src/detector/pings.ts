@@ -3,7 +3,7 @@
  * probes, indirect pings, `cluster.ping()`, peer notices and gossip's pings. It corresponds to
  * memberlist's `setAckHandler` and `invokeAckHandler`.
  */
-import type { Clock, TimedPart } from '../mail/actor.ts'
+import type { Clock, TimedComponent } from '../mail/actor.ts'
 import type { LocalNode } from '../mail/local-node.ts'
 import type { Counters } from '../util/counters.ts'
 import type { Random } from '../util/random.ts'
@@ -39,7 +39,7 @@ export interface PingServices {
   counters: Counters
 }
 
-export class Pings implements TimedPart {
+export class Pings implements TimedComponent {
   readonly #self: LocalNode
   readonly #packetSender: PacketSender
   readonly #counters: Counters

@@ -1,4 +1,4 @@
-/** The services shared by all parts of dispatch. */
+/** The services shared by all components of dispatch. */
 import type { Clock } from '../mail/actor.ts'
 import type { Settings } from '../options/options.ts'
 import { Counters } from '../util/counters.ts'

@@ -5,7 +5,7 @@
  */
 
 import { serializeError } from '../errors/serialize.ts'
-import { type Actor, firstWake, type TimedPart } from '../mail/actor.ts'
+import { type Actor, firstWake, type TimedComponent } from '../mail/actor.ts'
 import type { Answer, CommandType, DispatchCommand } from '../mail/commands.ts'
 import type { DeliveredStates } from '../mail/event-folding.ts'
 import type { ToDispatch } from '../mail/mail.ts'
@@ -36,8 +36,8 @@ export class Dispatch implements Actor<ToDispatch> {
   readonly #outgoingQueries: OutgoingQueries
   readonly #applicationQueries: ApplicationQueries
   readonly #nameConflictVote: NameConflictVote
-  /** The parts with deadlines, in the order in which they are woken. */
-  readonly #timed: readonly TimedPart[]
+  /** The components with deadlines, in the order in which they are woken. */
+  readonly #timed: readonly TimedComponent[]
   wakeAt = Number.POSITIVE_INFINITY
 
   constructor(settings: Settings, environment: DispatchEnvironment) {
@@ -132,7 +132,7 @@ export class Dispatch implements Actor<ToDispatch> {
 
   wake(now: number): void {
     this.#context.clock.now = now
-    for (const part of this.#timed) part.wake()
+    for (const component of this.#timed) component.wake()
     this.wakeAt = firstWake(this.#timed)
   }
 

@@ -7,7 +7,7 @@
  *
  * To Serf agents and releases up to 0.8, this is a ping with broadcasts, which they gossip as usual.
  */
-import type { Clock, TimedPart } from '../mail/actor.ts'
+import type { Clock, TimedComponent } from '../mail/actor.ts'
 import type { LocalNode } from '../mail/local-node.ts'
 import type { Settings } from '../options/options.ts'
 import type { Lateness } from '../util/lateness.ts'
@@ -45,7 +45,7 @@ interface Services {
   readonly lateness: Lateness
 }
 
-export class DirectNews implements TimedPart {
+export class DirectNews implements TimedComponent {
   /** Whether the message that is being applied is the news of another member. */
   isApplying = false
   readonly #services: Services

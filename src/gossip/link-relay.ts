@@ -6,7 +6,7 @@
  * first read, and only the opener shows that a connection is a link. A port of the main thread cannot
  * replace the relay either, since many deployments open only the member's port.
  */
-import type { TimedPart } from '../mail/actor.ts'
+import type { TimedComponent } from '../mail/actor.ts'
 import type { LinkOpener } from '../mail/commands.ts'
 import { MAX_UNREAD_LINK_BYTES } from '../mail/link-window.ts'
 import type { FromRelay, SharedProcess, ToRelay } from '../mail/mail.ts'
@@ -46,7 +46,7 @@ interface RelayedLink {
   expiresAt: number
 }
 
-export class LinkRelay implements TimedPart {
+export class LinkRelay implements TimedComponent {
   wakeAt = NEVER
   readonly #context: GossipContext
   readonly #environment: GossipEnvironment

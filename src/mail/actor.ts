@@ -19,25 +19,25 @@ export interface Actor<Mail> {
   readonly wakeAt: number
 }
 
-/** The time of the current turn. It is set once per turn and shared by all parts of an actor. */
+/** The time of the current turn. It is set once per turn and shared by all components of an actor. */
 export interface Clock {
   /** Monotonic milliseconds. */
   now: number
 }
 
-/** A part of an actor that has its own deadline. An early `wake` has no effect. */
-export interface TimedPart {
+/** A component of an actor that has its own deadline. An early `wake` has no effect. */
+export interface TimedComponent {
   readonly wakeAt: number
   wake(): void
 }
 
 /**
- * The earliest deadline of these parts. Runs in every turn, so it avoids allocating an iterator.
+ * The earliest deadline of these components. Runs in every turn, so it avoids allocating an iterator.
  */
-export function firstWake(parts: readonly TimedPart[]): number {
+export function firstWake(components: readonly TimedComponent[]): number {
   let first = Number.POSITIVE_INFINITY
-  for (let i = 0; i < parts.length; i++) {
-    const { wakeAt } = parts[i]
+  for (let i = 0; i < components.length; i++) {
+    const { wakeAt } = components[i]
     if (wakeAt < first) first = wakeAt
   }
   return first

@@ -53,8 +53,8 @@ export class OpenPresence extends EventEmitter<PresenceEvents> implements Presen
         [`presence.peers{${label}}`]: this.#peers.size,
         [`presence.unreachable{${label}}`]: this.unreachable.length,
       })
-    const parts = { owner: this.#owner, peers: this.#peers, close: () => this.close() }
-    const { ready, unregister } = register(cluster, topic, parts)
+    const components = { owner: this.#owner, peers: this.#peers, close: () => this.close() }
+    const { ready, unregister } = register(cluster, topic, components)
     this.#announced = ready
     const internals = cluster[INTERNALS]
     internals.presences ??= new Map()

@@ -10,7 +10,7 @@ import type { Peers } from './peers.ts'
 import { HEARTBEAT_TOPIC, TICK_MS } from './protocol.ts'
 import type { Replica } from './replica.ts'
 
-export interface PresenceParts {
+export interface PresenceComponents {
   readonly owner: Owner
   readonly peers: Peers
   close(): void
@@ -25,13 +25,13 @@ export interface Registration {
 /** Only for clusters with an open presence. */
 const registries = new WeakMap<Cluster, Registry>()
 
-export function register(cluster: Cluster, topic: string, parts: PresenceParts): Registration {
-  return (registries.get(cluster) ?? new Registry(cluster)).add(topic, parts)
+export function register(cluster: Cluster, topic: string, components: PresenceComponents): Registration {
+  return (registries.get(cluster) ?? new Registry(cluster)).add(topic, components)
 }
 
 class Registry {
   readonly #cluster: Cluster
-  readonly #open = new Map<string, PresenceParts>()
+  readonly #open = new Map<string, PresenceComponents>()
   readonly #stop: () => void
 
   constructor(cluster: Cluster) {
@@ -48,12 +48,12 @@ class Registry {
     }
   }
 
-  add(topic: string, parts: PresenceParts): Registration {
+  add(topic: string, components: PresenceComponents): Registration {
     if (this.#open.has(topic))
       throw new InvalidArgument('presence: this name is already open in this process. Share that object')
     try {
-      const { ready, close } = this.#cluster.subscribe(topic, (message) => parts.peers.receive(message))
-      this.#open.set(topic, parts)
+      const { ready, close } = this.#cluster.subscribe(topic, (message) => components.peers.receive(message))
+      this.#open.set(topic, components)
       const unregister = (): void => {
         close()
         this.#open.delete(topic)

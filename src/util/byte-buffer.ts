@@ -1,7 +1,7 @@
 const MIN_CAPACITY_BYTES = 512
 const MAX_INITIAL_BYTES = 262_144
 
-/** A growable buffer. `take` hands over its content and resets it. */
+/** A growable buffer. `take` returns its content and resets it. */
 export class ByteBuffer {
   bytes = new Uint8Array(0)
   view = new DataView(this.bytes.buffer)

@@ -29,7 +29,7 @@ export class SeededRandom implements Random {
     return Math.floor(this.next() * limit)
   }
 
-  /** An independent generator for one part, so that its draws do not affect other parts. */
+  /** An independent generator for one component, so that its draws do not affect other components. */
   fork(): SeededRandom {
     return new SeededRandom((this.#next() >>> 0) + (this.#next() >>> 11) * 2 ** 32)
   }

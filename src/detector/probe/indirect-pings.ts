@@ -12,7 +12,7 @@
  * option `nackAt` below 1, it is sent after that fraction of `probeTimeout`. A later ack is still
  * forwarded.
  */
-import type { TimedPart } from '../../mail/actor.ts'
+import type { TimedComponent } from '../../mail/actor.ts'
 import { isUnicast } from '../../wire/address.ts'
 import { type IndirectPing, writeAck, writeNack } from '../../wire/messages/pings.ts'
 import type { DetectorContext } from '../context.ts'
@@ -24,7 +24,7 @@ import { DeadlineQueue } from '../deadlines.ts'
  */
 export const MAX_INDIRECT_PINGS = 1_024
 
-export class IndirectPings implements TimedPart {
+export class IndirectPings implements TimedComponent {
   readonly #context: DetectorContext
   /** By sequence number, like `#nacks`. */
   readonly #pending = new Set<number>()

@@ -3,7 +3,7 @@
  * to ping. Unlike a check, such a ping is one packet, so that a thousand members can be pinged
  * repeatedly.
  */
-import type { TimedPart } from '../../mail/actor.ts'
+import type { TimedComponent } from '../../mail/actor.ts'
 import type { PingTarget } from '../../mail/mail.ts'
 import { formatIp, isUnicast } from '../../wire/address.ts'
 import type { DetectorContext } from '../context.ts'
@@ -14,7 +14,7 @@ import { type MayPingOverTcp, TcpPing } from './tcp-ping.ts'
 const ACK_WAIT_INTERVALS = 10
 const TCP_WAIT_INTERVALS = 2
 
-export class RollCallPings implements TimedPart {
+export class RollCallPings implements TimedComponent {
   readonly #context: DetectorContext
   readonly #mayPingOverTcp: MayPingOverTcp
   /** By sequence number. Gossip's pace and the deadlines bound all three. */

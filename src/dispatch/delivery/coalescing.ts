@@ -15,7 +15,7 @@
  * form a valid sequence.
  */
 
-import type { Clock, TimedPart } from '../../mail/actor.ts'
+import type { Clock, TimedComponent } from '../../mail/actor.ts'
 import { type DeliveredState, recordsOf } from '../../mail/event-folding.ts'
 import { appendRecord, continueEvent, EVENT, EventReader } from '../../mail/event-records.ts'
 import type { EventDelivery, MirrorUpdate } from '../../mail/mail.ts'
@@ -34,7 +34,7 @@ export interface CoalesceRules {
   userQuiescentPeriod: number
 }
 
-export class Coalescing implements EventHold, TimedPart {
+export class Coalescing implements EventHold, TimedComponent {
   readonly delivery: Delivery
   readonly #clock: Clock
   readonly #memberWindow: Window

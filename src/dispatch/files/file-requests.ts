@@ -10,7 +10,7 @@ export type FileError = Extract<FileOutcome, { ok: false }>
 type OnOutcome = (outcome: FileOutcome) => void
 
 /**
- * Concurrent operations on all files. Further ones fail with EBUSY. Each part of dispatch runs one
+ * Concurrent operations on all files. Further ones fail with EBUSY. Each component of dispatch runs one
  * at a time, so only an application that sets tags or keys without awaiting them reaches this.
  */
 const MAX_OPERATIONS = 64

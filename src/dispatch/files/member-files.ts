@@ -6,7 +6,7 @@
 import type { KeptFile } from '../../errors/errors.ts'
 import { FileUnreadable, FileUnwritable, TagsTooLarge } from '../../errors/errors.ts'
 import { serializeError } from '../../errors/serialize.ts'
-import { firstWake, type Reply, type TimedPart } from '../../mail/actor.ts'
+import { firstWake, type Reply, type TimedComponent } from '../../mail/actor.ts'
 import type { DispatchCommand, RestoredState } from '../../mail/commands.ts'
 import type { FileOutcome, ToDispatch } from '../../mail/mail.ts'
 import type { Settings } from '../../options/options.ts'
@@ -39,14 +39,14 @@ export function isFileCommand(command: DispatchCommand): command is FileCommand 
 
 const DONE: Reply<null> = { ok: true, value: null, after: 0 }
 
-export class MemberFiles implements TimedPart {
+export class MemberFiles implements TimedComponent {
   readonly #context: DispatchContext
   readonly #files: FileRequests
   readonly #keyring: LocalKeyring
   /** Undefined without the option `snapshotPath`. */
   readonly #snapshot: Snapshot | undefined
   readonly #snapshotGate: SnapshotGate
-  readonly #timed: readonly TimedPart[]
+  readonly #timed: readonly TimedComponent[]
   /** All tags of this node. With protocol 2, other members see only the tag `role`. */
   tags: Readonly<Record<string, string>>
 
@@ -83,7 +83,7 @@ export class MemberFiles implements TimedPart {
   }
 
   wake(): void {
-    for (const part of this.#timed) part.wake()
+    for (const component of this.#timed) component.wake()
   }
 
   /**

@@ -6,7 +6,7 @@
  * without the snapshot and counted.
  */
 
-import type { Clock, TimedPart } from '../../mail/actor.ts'
+import type { Clock, TimedComponent } from '../../mail/actor.ts'
 import type { ToDispatch } from '../../mail/mail.ts'
 import type { Counters } from '../../util/counters.ts'
 
@@ -22,7 +22,7 @@ interface HeldEvents {
   until: number
 }
 
-export class SnapshotGate implements TimedPart {
+export class SnapshotGate implements TimedComponent {
   readonly #clock: Clock
   readonly #counters: Counters
   readonly #pass: (events: Events) => void

@@ -12,7 +12,7 @@
  *     or lines were dropped  makes readers discard earlier lines; if that fails, retried after 30 s
  */
 
-import type { Clock, TimedPart } from '../../mail/actor.ts'
+import type { Clock, TimedComponent } from '../../mail/actor.ts'
 import { EVENT, EventReader, STATUS } from '../../mail/event-records.ts'
 import type { FileOutcome } from '../../mail/mail.ts'
 import { fromLatin, toLatin } from '../../util/bytes.ts'
@@ -60,7 +60,7 @@ export interface SnapshotServices {
 /** Serf's metrics for disk latency. */
 const TIMER_METRICS = { append: 'serf.snapshot.appendLine', replace: 'serf.snapshot.compact' } as const
 
-export class Snapshot implements TimedPart {
+export class Snapshot implements TimedComponent {
   readonly #path: string
   readonly #services: SnapshotServices
   readonly #leaves: 'forget' | 'keep'

@@ -15,7 +15,7 @@ import {
   RelayTooLarge,
   ResponseTooLarge,
 } from '../../errors/errors.ts'
-import type { TimedPart } from '../../mail/actor.ts'
+import type { TimedComponent } from '../../mail/actor.ts'
 import { EVENT, EventReader } from '../../mail/event-records.ts'
 import { type QueryOrigin, type QueryRecord, readQueryRecord, skipRecord } from '../../mail/query-records.ts'
 import { maxDirectMessageBytes } from '../../options/encryption.ts'
@@ -46,7 +46,7 @@ interface OpenQuery {
   answeredBy: readonly number[]
 }
 
-export class IncomingQueries implements TimedPart {
+export class IncomingQueries implements TimedComponent {
   readonly #context: DispatchContext
   readonly #responses: QueryResponses
   readonly #internalQueries: InternalQueries

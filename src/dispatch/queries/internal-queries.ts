@@ -1,6 +1,6 @@
 /**
  * Queries that members exchange without involving the application, like Serf's `serfQueries`. Their
- * names start with `_serf_`. Each part of dispatch registers handlers for its own queries, and a
+ * names start with `_serf_`. Each component of dispatch registers handlers for its own queries, and a
  * handler may respond asynchronously.
  */
 

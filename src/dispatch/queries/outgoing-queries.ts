@@ -9,7 +9,7 @@
 
 import { InvalidArgument, TooManyQueries } from '../../errors/errors.ts'
 import { deserializeError, serializeError } from '../../errors/serialize.ts'
-import type { TimedPart } from '../../mail/actor.ts'
+import type { TimedComponent } from '../../mail/actor.ts'
 import type { QueryAnswer, QueryEnding, QueryRequest } from '../../mail/commands.ts'
 import { EVENT, EventReader } from '../../mail/event-records.ts'
 import type { NewQuery, ToDispatch } from '../../mail/mail.ts'
@@ -26,7 +26,7 @@ import { AwaitedNames, LiveNames } from './awaited-names.ts'
 import { PING_QUERY } from './internal-queries.ts'
 import { resendAt, resendTo } from './query-retries.ts'
 
-/** Callbacks of a query, which is started by the application or by a part of dispatch. */
+/** Callbacks of a query, which is started by the application or by a component of dispatch. */
 export interface QueryHandlers {
   /** The query was broadcast, and ends within `timeout` milliseconds. */
   onStarted(timeout: number): void
@@ -92,7 +92,7 @@ interface ResponseBatch {
   acks: string[]
 }
 
-export class OutgoingQueries implements TimedPart {
+export class OutgoingQueries implements TimedComponent {
   readonly #context: DispatchContext
   readonly #patterns = new Patterns(LOCAL_PATTERN_LIMITS)
   readonly #cursor = new ResponseCursor()

@@ -10,7 +10,7 @@
  * forwards the events to a Serf agent that the sender does not list yet. A member whose probes show
  * packet loss gossips too, because repair alone would be slow there.
  */
-import type { TimedPart } from '../../mail/actor.ts'
+import type { TimedComponent } from '../../mail/actor.ts'
 import { Fifo } from '../../util/fifo.ts'
 import { isLargeCluster } from '../../util/stress.ts'
 import { COMPOUND } from '../../wire/framing/framing.ts'
@@ -28,7 +28,7 @@ const REPEAT_AFTER_MS = 120
 /** Events are gossiped for this many probe intervals after a report of loss. Each probe renews the report. */
 const LOSS_TTL_PROBES = 3
 
-export class DirectEvents implements TimedPart {
+export class DirectEvents implements TimedComponent {
   readonly #context: GossipContext
   /** `EventSender` bounds this queue by `unsentBytes`. */
   readonly #unsent = new Fifo<Uint8Array>()

@@ -4,7 +4,7 @@
  * senders. `event-gap.ts` decides when.
  */
 
-import type { TimedPart } from '../../mail/actor.ts'
+import type { TimedComponent } from '../../mail/actor.ts'
 import { isEqual, toLatin } from '../../util/bytes.ts'
 import { TokenBucket } from '../../util/rate-limits.ts'
 import { parseIp } from '../../wire/address.ts'
@@ -49,7 +49,7 @@ export interface RepairedEvents {
   meet(name: Uint8Array, ip: string, port: number): void
 }
 
-export class EventRepair implements TimedPart {
+export class EventRepair implements TimedComponent {
   readonly #context: GossipContext
   readonly #order: EventOrder
   readonly #starts: SequenceStarts

@@ -7,7 +7,7 @@
  */
 
 import { EventTooLarge } from '../../errors/errors.ts'
-import type { TimedPart } from '../../mail/actor.ts'
+import type { TimedComponent } from '../../mail/actor.ts'
 import type { GossipCommand } from '../../mail/commands.ts'
 import { Fifo } from '../../util/fifo.ts'
 import { MESSAGE } from '../../wire/message-types.ts'
@@ -55,7 +55,7 @@ interface PendingEvent {
   readonly coalesce: boolean
 }
 
-export class EventSender implements TimedPart {
+export class EventSender implements TimedComponent {
   readonly #context: GossipContext
   readonly #order: EventOrder
   readonly #window: SendWindow

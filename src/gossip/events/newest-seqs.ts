@@ -7,7 +7,7 @@
  * which date the events: see `send-history.ts`. A member that responds only to indirect probes gets
  * the list through the relay of the probe.
  */
-import type { TimedPart } from '../../mail/actor.ts'
+import type { TimedComponent } from '../../mail/actor.ts'
 import { EMPTY, toLatin } from '../../util/bytes.ts'
 import { type NewestEvent, newestEventsOf, writeNewest } from '../../wire/messages/event-repair.ts'
 import type { GossipContext } from '../context.ts'
@@ -29,7 +29,7 @@ const MAX_LIST_MILESTONES = 8
 /** An idle sender updates its milestones when they have aged by this fraction. */
 const STALE_FRACTION = 0.25
 
-export class NewestSeqs implements TimedPart {
+export class NewestSeqs implements TimedComponent {
   wakeAt = Number.POSITIVE_INFINITY
   readonly #context: GossipContext
   readonly #order: EventOrder

@@ -2,13 +2,13 @@
  * Members evict old sequences, and states omit them, so a loss among those cannot be counted. It can
  * be suspected, though, and the application then gets `resync`.
  */
-import type { TimedPart } from '../../mail/actor.ts'
+import type { TimedComponent } from '../../mail/actor.ts'
 import type { GossipContext } from '../context.ts'
 
 /** Limits `resync` reports: with more active senders than the table holds, evictions never stop. */
 const MIN_REPORT_INTERVAL_MS = 30_000
 
-export class UncountedLosses implements TimedPart {
+export class UncountedLosses implements TimedComponent {
   wakeAt = Number.POSITIVE_INFINITY
   readonly #context: GossipContext
   #reportedAt = Number.NEGATIVE_INFINITY

@@ -11,7 +11,7 @@
  * one record for the application. A duplicate costs one lookup.
  */
 
-import { firstWake, type TimedPart } from '../../mail/actor.ts'
+import { firstWake, type TimedComponent } from '../../mail/actor.ts'
 import type { RestoredState } from '../../mail/commands.ts'
 import type { EventSource, SeenEvent } from '../../mail/event-records.ts'
 import { ByteArena } from '../../util/bytes.ts'
@@ -68,7 +68,7 @@ export interface PeerEvents {
   readonly events: readonly SlotEvent[]
 }
 
-/** What user events need from the parts that join and exchange states. */
+/** What user events need from the components that join and exchange states. */
 export interface Contacts {
   /** Whether this member is still trying to join. */
   isJoining(): boolean
@@ -76,7 +76,7 @@ export interface Contacts {
   meet(name: Uint8Array, ip: string, port: number): void
 }
 
-export class UserEvents implements TimedPart {
+export class UserEvents implements TimedComponent {
   readonly seen: SeenEvents
   readonly old: OldEventLimit
   readonly order: EventOrder
@@ -88,7 +88,7 @@ export class UserEvents implements TimedPart {
   readonly #responder: EventResponder
   readonly #routes: RepairRoutes
   readonly #waiting: WaitingEvent
-  readonly #timed: readonly TimedPart[]
+  readonly #timed: readonly TimedComponent[]
   readonly #kept = new KeptEvents()
   readonly #copies: EventCopies
   /**
@@ -169,7 +169,7 @@ export class UserEvents implements TimedPart {
     for (const copy of this.#copies.take(clock.now))
       if (!outbox.addUserEvent(copy.event, copy.lamportTime, 'replayed')) counters.add('drop.event-dispatch')
     if (this.#dropped.size > 0 && outbox.hasRoom) this.#reportDropped()
-    for (const part of this.#timed) part.wake()
+    for (const component of this.#timed) component.wake()
   }
 
   /** A message with an event: memberlist's type byte, Serf's type byte, body. */

@@ -3,7 +3,7 @@
  * is alone, whose events stay queued until it has a peer. Its first queued event is therefore
  * flagged after a while, which makes receivers ask the sender for the event's age.
  */
-import type { TimedPart } from '../../mail/actor.ts'
+import type { TimedComponent } from '../../mail/actor.ts'
 import { withWaitedFlag } from '../../wire/messages/user-events.ts'
 import type { GossipContext } from '../context.ts'
 
@@ -12,7 +12,7 @@ const MAX_WAIT_MS = 2_000
 /** The key of the first waiting event in the broadcast queue. Other events have no key. */
 const KEY = 0
 
-export class WaitingEvent implements TimedPart {
+export class WaitingEvent implements TimedComponent {
   wakeAt = Number.POSITIVE_INFINITY
   readonly #context: GossipContext
 

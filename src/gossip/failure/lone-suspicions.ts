@@ -3,7 +3,7 @@
  * missed the dead message, and members that have applied that message send no more confirmations. The
  * suspicion would then last until its maximum timeout. `corrections.ts` responds.
  */
-import type { TimedPart } from '../../mail/actor.ts'
+import type { TimedComponent } from '../../mail/actor.ts'
 import type { GossipContext } from '../context.ts'
 import type { Announcer } from '../membership/announcer.ts'
 import type { SuspicionTimers } from '../membership/suspicion.ts'
@@ -13,7 +13,7 @@ const WAIT_INTERVALS = 2
 /** The oldest suspicions come first. */
 const MAX_REQUESTS_PER_ROUND = 8
 
-export class LoneSuspicions implements TimedPart {
+export class LoneSuspicions implements TimedComponent {
   readonly #context: GossipContext
   readonly #announcer: Announcer
   readonly #suspicions: SuspicionTimers

@@ -7,7 +7,7 @@
  *     a probe fails, and relays are silent too  a roll call         silent members fail, on this node only
  */
 
-import type { TimedPart } from '../../mail/actor.ts'
+import type { TimedComponent } from '../../mail/actor.ts'
 import { backoffDelay } from '../../util/backoff.ts'
 import { STOPPED_INTERVALS } from '../../util/stress.ts'
 import { NEVER } from '../../util/time.ts'
@@ -37,7 +37,7 @@ const ISOLATION_INTERVALS = 3
 
 type Verdicts = Pick<LocalVerdicts, 'wakeAt' | 'wake' | 'declare' | 'onAck'>
 
-export class MassFailure implements TimedPart {
+export class MassFailure implements TimedComponent {
   readonly #context: GossipContext
   readonly #check: (row: number) => void
   readonly #verdicts: Verdicts

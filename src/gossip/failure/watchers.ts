@@ -5,7 +5,7 @@
  * It also tracks the members that this one watches. When its predecessors on the ring are suspected
  * or dead, it takes over the members that they watched.
  */
-import type { TimedPart } from '../../mail/actor.ts'
+import type { TimedComponent } from '../../mail/actor.ts'
 import type { Watcher } from '../../mail/mail.ts'
 import { fromLatin, textOf } from '../../util/bytes.ts'
 import { formatIp } from '../../wire/address.ts'
@@ -31,7 +31,7 @@ const LEAVING = 'leaving'
 
 type Environment = Pick<GossipEnvironment, 'watchers'>
 
-export class Watchers implements TimedPart {
+export class Watchers implements TimedComponent {
   readonly #context: GossipContext
   readonly #environment: Environment
   readonly #streams: WatchedStreams

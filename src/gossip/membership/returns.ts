@@ -6,7 +6,7 @@
  * After a partition, every member pings the whole other side, and that load must not make probes fail. So
  * the number of pings in flight starts low, doubles with each round trip, and falls back after a slow ack.
  */
-import type { TimedPart } from '../../mail/actor.ts'
+import type { TimedComponent } from '../../mail/actor.ts'
 import { BoundedMap } from '../../util/bounded-map.ts'
 import { toLatin } from '../../util/bytes.ts'
 import { Throttle } from '../../util/rate-limits.ts'
@@ -40,7 +40,7 @@ interface Return {
   readonly retry: Retry
 }
 
-export class Returns implements TimedPart {
+export class Returns implements TimedComponent {
   readonly #context: GossipContext
   readonly #streams: TcpStreams
   /** Both by name. */

@@ -11,7 +11,7 @@
  * Both ask with a suspect message that only the process gets. Every release and Serf refute it,
  * unless they have left. A ping would not do, since a member answers those until it exits.
  */
-import type { TimedPart } from '../../mail/actor.ts'
+import type { TimedComponent } from '../../mail/actor.ts'
 import { STATUS } from '../../mail/event-records.ts'
 import { BoundedMap } from '../../util/bounded-map.ts'
 import { Throttle } from '../../util/rate-limits.ts'
@@ -47,7 +47,7 @@ interface HeldLeave {
   retry: (() => void) | undefined
 }
 
-export class Successors implements TimedPart {
+export class Successors implements TimedComponent {
   readonly #context: GossipContext
   readonly #announcer: Announcer
   readonly #applyLeave: (row: number, incarnation: number) => void

@@ -10,7 +10,7 @@ import {
   type Frame,
   frameOf,
   HEADER_BYTES,
-  MAX_PART_BYTES,
+  MAX_FRAGMENT_BYTES,
   MAX_PAYLOAD_BYTES,
 } from './protocol.ts'
 
@@ -28,9 +28,9 @@ export interface FrameSink {
   borrows?(topic: string): boolean
   /** Unless it is borrowed, the payload has a buffer of its own, which the application may change or transfer. */
   onFrame(frame: Frame): void
-  /** Whether there is memory for a large payload. If not, its parts are skipped. */
+  /** Whether there is memory for a large payload. If not, its fragments are skipped. */
   hasRoomFor(bytes: number): boolean
-  /** The last part of a skipped payload has arrived. The frame's payload is empty. */
+  /** The last fragment of a skipped payload has arrived. The frame's payload is empty. */
   onSkipped(frame: Frame): void
   /** The peer has violated the protocol. */
   onViolation(reason: string): void
@@ -58,7 +58,7 @@ export class FrameReader {
   #current: Assembly | undefined
   #missing = 0
   #frameCost = 0
-  /** The frame that arrives in parts. */
+  /** The frame that arrives in fragments. */
   #large: Assembly | undefined
   #stalledTicks = 0
   #lastTopic = ''
@@ -113,11 +113,12 @@ export class FrameReader {
     const topic = isHeaders ? '' : this.#topicAt(bytes, at + HEADER_BYTES, start)
     const frame = frameOf(type, number, topic, this.#headers, this.#subject)
     this.#subject = isHeaders ? bytes.toString(undefined, at + HEADER_BYTES, start) || undefined : undefined
-    this.#frameCost = type === FRAME.credit ? 0 : FRAME_COST_BYTES + (length > MAX_PART_BYTES ? 0 : length)
+    this.#frameCost =
+      type === FRAME.credit ? 0 : FRAME_COST_BYTES + (length > MAX_FRAGMENT_BYTES ? 0 : length)
     this.#headers = undefined
-    if (type === FRAME.part) this.#beginPart(length)
+    if (type === FRAME.fragment) this.#beginFragment(length)
     else if (isHeaders && length > MAX_HEADERS_BYTES) this.#sink.onViolation('headers are too large')
-    else if (length > MAX_PART_BYTES) this.#beginLarge(frame, length)
+    else if (length > MAX_FRAGMENT_BYTES) this.#beginLarge(frame, length)
     else if (start + length > bytes.length) {
       frame.payload = new Uint8Array(length)
       this.#current = { frame, length, filled: 0 }
@@ -135,7 +136,7 @@ export class FrameReader {
   #withPayload(frame: Frame, bytes: Buffer, start: number, length: number): Frame {
     const { type } = frame
     const isForApplication =
-      type === FRAME.request || type === FRAME.response || type === FRAME.message || type === FRAME.chunk
+      type === FRAME.request || type === FRAME.response || type === FRAME.message || type === FRAME.part
     if (type === FRAME.message && this.#sink.borrows?.(frame.topic)) {
       frame.payload = bytes.subarray(start, start + length)
       frame.isBorrowed = true
@@ -165,10 +166,10 @@ export class FrameReader {
     this.#stalledTicks = 0
   }
 
-  #beginPart(length: number): void {
+  #beginFragment(length: number): void {
     const large = this.#large
-    if (large === undefined || length > Math.min(MAX_PART_BYTES, large.length - large.filled))
-      return this.#sink.onViolation('a part belongs to no payload')
+    if (large === undefined || length > Math.min(MAX_FRAGMENT_BYTES, large.length - large.filled))
+      return this.#sink.onViolation('a fragment belongs to no payload')
     if (length === 0) return this.#releaseLarge()
     this.#current = large
     this.#missing = length

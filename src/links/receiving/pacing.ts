@@ -14,7 +14,7 @@
  * of calls start, and the rest follow unless those cause another long turn.
  *
  * Each start is then charged the estimate of its subscription. The estimates fade until the next long turn.
- * If calls differ in cost, only a part of their work is visible. That part is too weak a sign to start
+ * If calls differ in cost, only some of their work is visible. That is too weak a sign to start
  * the pacing, but it renews the estimates.
  */
 

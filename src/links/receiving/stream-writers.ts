@@ -1,5 +1,5 @@
 /**
- * Sends the items of handlers' iterables to one caller, each as a `chunk` frame.
+ * Sends the items of handlers' iterables to one caller, each as a `part` frame.
  *
  * An iterable is read only while its stream has credit from the caller, so a slow reader delays only its own
  * stream. A stream is one long call of its handler, and the empty response of that call completes it.
@@ -11,12 +11,12 @@ import { NEVER } from '../../util/time.ts'
 import type { Outgoing } from '../connection/outbox.ts'
 import type { LinkContext } from '../context.ts'
 import {
-  CHUNK_COST_BYTES,
   FRAME,
   FRAME_COST_BYTES,
   type Frame,
   initialStreamWindowOf,
   MAX_STREAM_WINDOW_BYTES,
+  PART_COST_BYTES,
 } from '../frames/protocol.ts'
 import type { Call } from './call.ts'
 import { TIME_SLICE_MS } from './turn-budget.ts'
@@ -25,10 +25,10 @@ import { TIME_SLICE_MS } from './turn-budget.ts'
 const MAX_QUEUED_BYTES = 512 * 1024
 
 export interface StreamLink {
-  readonly responses: { bytesOf(topic: string): number; drop(chunk: Outgoing): void }
+  readonly responses: { bytesOf(topic: string): number; drop(part: Outgoing): void }
   /** Throws if the value cannot be sent. */
   encodeReply(type: number, call: Call, value: unknown): Outgoing
-  sendChunk(chunk: Outgoing): void
+  sendPart(part: Outgoing): void
   supports(feature: 'streamWindows'): boolean
   onViolation(reason: string): void
 }
@@ -47,10 +47,10 @@ export class StreamWriters {
   readonly #context: LinkContext
   readonly #link: StreamLink
   readonly #writers = new Map<number, Writer>()
-  /** By topic. Each stream has at most one chunk here, which counts as a response that waits. */
+  /** By topic. Each stream has at most one part here, which counts as a response that waits. */
   readonly #turns = new Map<string, Map<Writer, Outgoing>>()
   #waitingBytes = 0
-  /** When the first chunk since the last write was queued. */
+  /** When the first part since the last write was queued. */
   #unwrittenSince = NEVER
 
   constructor(context: LinkContext, link: StreamLink) {
@@ -64,7 +64,7 @@ export class StreamWriters {
     return isAsyncIterable(result) ? this.#start(call, openSource(result)) : result
   }
 
-  /** Whether so many chunks wait that no further stream of the topic should start. */
+  /** Whether so many parts wait that no further stream of the topic should start. */
   isCongested(topic: string): boolean {
     return this.#waitingBytes >= this.#context.memory.congestionBytes.link && this.#turns.has(topic)
   }
@@ -82,10 +82,10 @@ export class StreamWriters {
   onWritten(): void {
     this.#unwrittenSince = NEVER
     for (const [topic, turns] of this.#turns) {
-      for (const [writer, chunk] of turns) {
+      for (const [writer, part] of turns) {
         if (!this.#hasRoom(topic)) break
         this.#endWait(writer)
-        if (!writer.call.isAborted) this.#link.sendChunk(chunk)
+        if (!writer.call.isAborted) this.#link.sendPart(part)
       }
     }
   }
@@ -122,16 +122,16 @@ export class StreamWriters {
       }
       const { done, value } = await source.next()
       if (done || call.isAborted) return
-      const chunk = this.#link.encodeReply(FRAME.chunk, call, value)
-      writer.creditBytes -= chunk.cost - FRAME_COST_BYTES + CHUNK_COST_BYTES
-      if (this.#maySend(chunk.topic)) this.#link.sendChunk(chunk)
-      else if (this.#context.memory.responses.isFull && this.isCongested(chunk.topic))
-        this.#link.responses.drop(chunk)
-      else await this.#sendInTurn(writer, chunk)
+      const part = this.#link.encodeReply(FRAME.part, call, value)
+      writer.creditBytes -= part.cost - FRAME_COST_BYTES + PART_COST_BYTES
+      if (this.#maySend(part.topic)) this.#link.sendPart(part)
+      else if (this.#context.memory.responses.isFull && this.isCongested(part.topic))
+        this.#link.responses.drop(part)
+      else await this.#sendInTurn(writer, part)
     }
   }
 
-  /** An iterable that only computes would keep the event loop, and its own chunks, for a whole window. */
+  /** An iterable that only computes would keep the event loop, and its own parts, for a whole window. */
   #maySend(topic: string): boolean {
     if (this.#turns.has(topic) || !this.#hasRoom(topic)) return false
     const now = this.#context.environment.now()
@@ -143,10 +143,10 @@ export class StreamWriters {
     return this.#link.responses.bytesOf(topic) < MAX_QUEUED_BYTES
   }
 
-  #sendInTurn(writer: Writer, chunk: Outgoing): Promise<void> {
-    const turns = this.#turns.get(chunk.topic) ?? new Map<Writer, Outgoing>()
-    this.#turns.set(chunk.topic, turns.set(writer, chunk))
-    this.#count(chunk.size)
+  #sendInTurn(writer: Writer, part: Outgoing): Promise<void> {
+    const turns = this.#turns.get(part.topic) ?? new Map<Writer, Outgoing>()
+    this.#turns.set(part.topic, turns.set(writer, part))
+    this.#count(part.size)
     return pause(writer)
   }
 

@@ -42,8 +42,8 @@ export interface PartSink {
   /** Whether the application has passed a timeout, which then covers the whole stream. */
   readonly hasTimeout: boolean
   readonly hasStarted: boolean
-  /** Returns false if the chunk exceeds the window. */
-  onChunk(frame: Frame): boolean
+  /** Returns false if the part exceeds the window. */
+  onPart(frame: Frame): boolean
   onResponse(frame: Frame): void
   onFailed(error: unknown): void
 }

@@ -5,7 +5,7 @@ import { DONE } from '../../util/async-iterable.ts'
 import { Fifo } from '../../util/fifo.ts'
 import { NEVER } from '../../util/time.ts'
 import type { LinkContext } from '../context.ts'
-import { CHUNK_COST_BYTES, FRAME, type Frame, initialStreamWindowOf } from '../frames/protocol.ts'
+import { FRAME, type Frame, initialStreamWindowOf, PART_COST_BYTES } from '../frames/protocol.ts'
 import type { Reply, ReplyStream } from '../types.ts'
 import type { PartSink, Request } from './request.ts'
 import { StreamText } from './stream-text.ts'
@@ -116,7 +116,7 @@ export class PartReader implements PartSink {
     return this.#end !== undefined && (this.bytes === 0 || 'error' in this.#end || this.#isAborted)
   }
 
-  onChunk(frame: Frame): boolean {
+  onPart(frame: Frame): boolean {
     const { carrier } = this.request
     this.#window ??= carrier && new StreamWindow(this.#all.windows, initialStreamWindowOf(carrier))
     if (!this.#window?.onArrived(costOf(frame))) return false
@@ -277,7 +277,7 @@ export class PartReader implements PartSink {
 }
 
 function costOf({ payload, textBytes }: Frame): number {
-  return CHUNK_COST_BYTES + payload.length + textBytes
+  return PART_COST_BYTES + payload.length + textBytes
 }
 
 /** The reference is weak, since a reader can lead to its stream through the listeners of the caller's signal. */

@@ -11,30 +11,38 @@ import { isAsyncIterable } from '../../util/async-iterable.ts'
 import type { SimulatedMainThread } from '../node/main-thread.ts'
 import type { VirtualTimers } from '../node/virtual-timers.ts'
 
-/** The parts of a simulation that handlers need. */
-export interface HandlerParts {
+/** The components of a simulation that handlers need. */
+export interface HandlerComponents {
   timers: VirtualTimers
   thread: SimulatedMainThread
   /** Stops virtual time until a promise of the real world is settled. */
   hold<Value>(promise: Promise<Value>): Promise<Value>
 }
 
-export function simulatedHandlers(module: string, name: string, parts: HandlerParts): HandlerThreads {
+export function simulatedHandlers(
+  module: string,
+  name: string,
+  components: HandlerComponents,
+): HandlerThreads {
   const url = isAbsolute(module) ? pathToFileURL(module).href : module
   let loading: Promise<Record<string, unknown>> | undefined
   return {
     run: async (event, timeout, wantsStream) => {
-      loading ??= parts.hold(import(url))
+      loading ??= components.hold(import(url))
       const handler = (await loading)[name]
       if (typeof handler !== 'function') throw new TypeError(`${module} has no function ${name}`)
-      const result = await within(parts, timeout, () => handler(structuredClone(event)))
+      const result = await within(components, timeout, () => handler(structuredClone(event)))
       return wantsStream && isAsyncIterable(result) ? ITERABLE : structuredClone(result)
     },
     close: async () => undefined,
   }
 }
 
-function within({ timers, thread }: HandlerParts, timeout: number, call: () => unknown): Promise<unknown> {
+function within(
+  { timers, thread }: HandlerComponents,
+  timeout: number,
+  call: () => unknown,
+): Promise<unknown> {
   return new Promise((resolve, reject) => {
     const timer = timers.start(thread, 'once', timeout, () => reject(new HandlerTimeout(timeout)))
     new Promise((settle) => settle(call())).then(resolve, reject).finally(() => timers.stop(timer))

@@ -33,9 +33,9 @@ const RENEWAL_WINDOW_MS = 50
 
 /** `place` is the position of a lease in its batch, from 1. */
 const ASKED = `asked AS (
-  SELECT * FROM unnest($1::text[], $2::text[], $3::int[]) WITH ORDINALITY AS _ (job, session, ttl, place))`
+  SELECT * FROM unnest($1::text[], $2::text[], $3::int[]) WITH ORDINALITY AS _ (asked_name, session, ttl, place))`
 const IS_LIVE = 'expires_at > clock_timestamp()'
-const IS_OWN = 'name = job AND holder = session'
+const IS_OWN = 'name = asked_name AND holder = session'
 const IS_FREE = `(holder IS NULL OR NOT ${IS_LIVE})`
 const EXPIRY = `clock_timestamp() + ttl * interval '1 millisecond'`
 /** Tokens follow the clock, so they also increase after the row was deleted or a commit was lost. */
@@ -118,7 +118,7 @@ export class LeaseTable {
 
   async #poll(leases: readonly Lease[], signal: AbortSignal): Promise<boolean[]> {
     await this.#name.resolve(this.#database, timeoutOf(leases), signal)
-    const text = `SELECT place::text, NULL AS namesake FROM asked JOIN ${this.name} ON name = job AND NOT ${IS_FREE}
+    const text = `SELECT place::text, NULL AS namesake FROM asked JOIN ${this.name} ON name = asked_name AND NOT ${IS_FREE}
       UNION ALL SELECT NULL, namesake FROM ${NAMESAKES}`
     const rows = await this.#ask('the lock', leases, text, this.#name.namesakeValues, signal)
     this.#name.warnOfNamesakes(rows)
@@ -133,11 +133,11 @@ export class LeaseTable {
       taken AS (
         UPDATE ${table}
         SET holder = session, token = greatest(token + 1, ${MICROSECONDS}), version = 0, expires_at = ${EXPIRY}
-        FROM asked WHERE name = job AND name IN (SELECT name FROM free) RETURNING holder, token, version),
+        FROM asked WHERE name = asked_name AND name IN (SELECT name FROM free) RETURNING holder, token, version),
       added AS (
         INSERT INTO ${table} (name, holder, token, version, expires_at, data)
-        SELECT job, session, ${MICROSECONDS}, 0, ${EXPIRY}, '{}' FROM asked
-        WHERE NOT EXISTS (SELECT 1 FROM ${table} WHERE name = job) ORDER BY job
+        SELECT asked_name, session, ${MICROSECONDS}, 0, ${EXPIRY}, '{}' FROM asked
+        WHERE NOT EXISTS (SELECT 1 FROM ${table} WHERE name = asked_name) ORDER BY asked_name
         ON CONFLICT DO NOTHING RETURNING holder, token, version),
       kept AS (SELECT holder, token, version FROM ${table} JOIN asked ON ${IS_OWN} AND ${IS_LIVE})
       SELECT place::text, token::text, version::text

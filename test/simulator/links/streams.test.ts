@@ -6,7 +6,7 @@ import { pipeline } from 'node:stream/promises'
 import { test } from 'node:test'
 import { type Cluster, typed } from 'folkmoot'
 import { z } from 'zod'
-import { CHUNK_COST_BYTES, MAX_STREAM_WINDOW_BYTES } from '../../../src/links/frames/protocol.ts'
+import { MAX_STREAM_WINDOW_BYTES, PART_COST_BYTES } from '../../../src/links/frames/protocol.ts'
 import { never, readAll, scene, sleep, times } from './job-scene.ts'
 
 const STREAM = { stream: true } as const
@@ -92,10 +92,10 @@ test('an error, or an item that cannot be sent, follows all earlier parts', asyn
 
 test('a handler runs one window ahead of its reader, and delays no other stream', async (t) => {
   const { sim, a, b, stat } = await scene(t)
-  const seen = serve(b, 0, CHUNK_COST_BYTES)
+  const seen = serve(b, 0, PART_COST_BYTES)
   const slow = await sim.settled(a.request('n2', 'count', '', STREAM))
   await sim.advance('10s')
-  assert.equal(seen.parts, MAX_STREAM_WINDOW_BYTES / (2 * CHUNK_COST_BYTES))
+  assert.equal(seen.parts, MAX_STREAM_WINDOW_BYTES / (2 * PART_COST_BYTES))
   assert.equal(await stat(a, 'memory.used.bytes'), MAX_STREAM_WINDOW_BYTES)
   assert.equal((await sim.settled(readAll(a.request('n2', 'count', 2_000, STREAM)))).length, 2_000)
   await slow[Symbol.asyncDispose]()

@@ -54,20 +54,20 @@ function amountsIn(actor: object, ignored: ReadonlySet<string>): Amounts {
   const lasting: Amounts = new Map()
   const seen = new Set<object>()
 
-  /** `isLasting`: a listed field holds `value`. The parts inside a listed collection are checked again. */
+  /** `isLasting`: a listed field holds `value`. The components inside a listed collection are checked again. */
   function visit(value: unknown, holder: string, isLasting: boolean): void {
     if (typeof value !== 'object' || value === null || seen.has(value)) return
     seen.add(value)
     const type = exposedClassOf(value)
     if (isCollection(value)) for (const item of value.values()) visit(item, holder, false)
-    else if (type !== undefined) visitPart(value, type, holder, isLasting)
+    else if (type !== undefined) visitComponent(value, type, holder, isLasting)
     else if (Object.getPrototypeOf(value) === Object.prototype)
       for (const item of Object.values(value)) visit(item, holder, isLasting)
   }
 
-  function visitPart(part: object, type: ExposedClass, holder: string, isLasting: boolean): void {
+  function visitComponent(component: object, type: ExposedClass, holder: string, isLasting: boolean): void {
     if (LASTING_STATE.has(type.name) || ignored.has(type.name)) return
-    for (const field of [...type.privateFieldsOf(part), ...Object.entries(part)]) {
+    for (const field of [...type.privateFieldsOf(component), ...Object.entries(component)]) {
       const name = `${type.name}.${field[0]}`
       const amount = amountOf(type, field)
       const isListed = isLasting || LASTING_STATE.has(name) || ignored.has(name)

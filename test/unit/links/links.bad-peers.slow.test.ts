@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FrameReader } from '../../../src/links/frames/frame-reader.ts'
-import { encodeFrame, encodePartHeader, FRAME, type Frame } from '../../../src/links/frames/protocol.ts'
+import { encodeFragmentHeader, encodeFrame, FRAME, type Frame } from '../../../src/links/frames/protocol.ts'
 import { MemoryBudget } from '../../../src/links/memory-budget.ts'
 import { addMessage } from '../../../src/mail/message-batches.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
@@ -14,7 +14,7 @@ import { utf8 } from '../../support/text.ts'
 import { dial, MiB, NEW_KEY, never, numbers, pair, WITH_KEY } from './scene.ts'
 
 function header(type: number, length: number): Buffer {
-  const bytes = encodePartHeader(length)
+  const bytes = encodeFragmentHeader(length)
   bytes[0] = type
   return bytes
 }
@@ -153,18 +153,18 @@ test('dials a member again after all processes of a wrong greeting have turned o
   assert.ok(['first,second', 'lost,second'].includes(b.log.join()), b.log.join())
 })
 
-test('frees the memory of a large payload whose parts do not come, and reports it if they do', async () => {
+test('frees the memory of a large payload whose fragments do not come, and reports it if they do', async () => {
   const { world, a, b } = await pair()
   b.record('news')
   const end = await dial(a.host)
-  const part = encodeFrame(FRAME.part, 0, '', new Uint8Array(65_536))
+  const fragment = encodeFrame(FRAME.fragment, 0, '', new Uint8Array(65_536))
   end.write(encodeFrame(FRAME.hello))
   end.write(encodeFrame(FRAME.message, 0, 'news', new Uint8Array(2 * 65_536)).subarray(0, 14))
   await world.run(29_000)
   assert.equal(b.stats['links.held.bytes'], 2 * 65_536)
   await world.run(2_000)
   assert.equal(b.stats['links.held.bytes'], 0)
-  end.write(Buffer.concat([part, part, encodeFrame(FRAME.message, 0, 'news', 'next')]))
+  end.write(Buffer.concat([fragment, fragment, encodeFrame(FRAME.message, 0, 'news', 'next')]))
   await world.run(10)
   assert.deepEqual(b.log, ['lost', 'next'])
   assert.equal(end.isClosed, false)
@@ -230,12 +230,12 @@ test('drops and reports the messages of a peer that ignores the throttle', async
 const VIOLATIONS = {
   'a payload above 16 MiB': [header(FRAME.message, 16 * MiB + 1)],
   'two large payloads': [header(FRAME.message, MiB), header(FRAME.message, MiB)],
-  'a part without a payload': [encodePartHeader(1)],
-  'a part above 64 KiB': [header(FRAME.message, MiB), encodePartHeader(65_537)],
-  'a part beyond its payload': [
+  'a fragment without a payload': [encodeFragmentHeader(1)],
+  'a fragment above 64 KiB': [header(FRAME.message, MiB), encodeFragmentHeader(65_537)],
+  'a fragment beyond its payload': [
     header(FRAME.message, 65_537),
-    encodeFrame(FRAME.part, 0, '', 'xx'),
-    encodePartHeader(65_536),
+    encodeFrame(FRAME.fragment, 0, '', 'xx'),
+    encodeFragmentHeader(65_536),
   ],
   'a confirmation of an unknown version': [encodeFrame(FRAME.confirm, 1_000)],
   'credit for unsent frames': [encodeFrame(FRAME.credit, MiB)],

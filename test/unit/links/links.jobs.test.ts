@@ -8,7 +8,7 @@ import { SeededRandom } from '../../../src/util/random.ts'
 import { SEED, scaled } from '../../support/scale.ts'
 import { endless, JOBS, SMALL_BUDGET, STREAMS, submit } from './jobs.ts'
 import { MiB, numbers } from './scene.ts'
-import { accepted, inParts, linked, Script } from './scripted.ts'
+import { accepted, inFragments, linked, Script } from './scripted.ts'
 
 test('a worker holds a free place for each waiting caller in turn', async () => {
   const { link, dial, hold } = await accepted()
@@ -39,7 +39,8 @@ test('a caller keeps its place while its job arrives, and loses it when it falls
   const other = await dial('c', 8)
   hold('t', { concurrency: 1 })
   for (const one of [link, other]) await one.send(JOBS, 'want t #1')
-  for (const piece of inParts('request t #1', MiB).slice(0, 10)) await link.send(piece).then(() => run(400))
+  for (const piece of inFragments('request t #1', MiB).slice(0, 10))
+    await link.send(piece).then(() => run(400))
   assert.equal(other.take('places'), '')
   await timeUntil(() => other.count('places') === 1, 1_500)
 })
@@ -160,20 +161,20 @@ test('an iterable that only computes sends its first parts before its window is 
   let sentAtEnd = 0
   a.subscribe('t', async function* () {
     for (let i = 0; i < 3; i++) yield a.work(20)
-    sentAtEnd = link.count('chunk')
+    sentAtEnd = link.count('part')
   })
   await link.send(STREAMS, 'request t #1')
   await run(1_000)
   assert.ok(sentAtEnd > 0)
-  assert.equal(link.take(), 'chunk #1, chunk #1, chunk #1, response #1')
+  assert.equal(link.take(), 'part #1, part #1, part #1, response #1')
 })
 
 test('closes the link of a worker that ignores the window, or breaks the rules of a stream', async () => {
-  const flood = numbers(2 + MAX_STREAM_WINDOW_BYTES / 60_000).map(() => `chunk #last =${'x'.repeat(60_000)}`)
+  const flood = numbers(2 + MAX_STREAM_WINDOW_BYTES / 60_000).map(() => `part #last =${'x'.repeat(60_000)}`)
   const cases = [
     { stream: true, frames: flood },
-    { stream: true, frames: ['chunk #last', 'failure busy #last'] },
-    { stream: false, frames: ['chunk #last'] },
+    { stream: true, frames: ['part #last', 'failure busy #last'] },
+    { stream: false, frames: ['part #last'] },
   ]
   for (const { stream, frames } of cases) {
     const script = await linked()
@@ -233,8 +234,8 @@ test('closes the link of a peer that sends a flood of requests in one turn, and 
 })
 
 test('random frames end in a closed link at either end, and leave nothing behind', async () => {
-  const { mode, want, places, chunk, read, request, response, failure, cancel, recall } = FRAME
-  const types = [mode, want, places, chunk, read, request, response, failure, cancel, recall]
+  const { mode, want, places, part, read, request, response, failure, cancel, recall } = FRAME
+  const types = [mode, want, places, part, read, request, response, failure, cancel, recall]
   for (let seed = SEED; seed < SEED + scaled(30); seed++) {
     const random = new SeededRandom(seed)
     const pick = <Item>(items: readonly Item[]) => items[random.below(items.length)]

@@ -40,7 +40,7 @@ for (const [name, options] of Object.entries({ 'without keys': {}, 'with keys': 
     assert.deepEqual(world.openConnections, [world.connections[0]])
   })
 
-  test(`keeps a link on which one part takes 16 s, ${name}`, async () => {
+  test(`keeps a link on which one fragment takes 16 s, ${name}`, async () => {
     const { world, a, b, result } = await pair(options)
     b.subscribe('upload', () => 'done')
     Object.assign(world, { bytesPerMs: 4, chunkBytes: 1_000 })

@@ -13,7 +13,7 @@ import type { Peer } from '../../../src/links/sending/peer.ts'
 import type { Sender } from '../../../src/links/sending/sender.ts'
 import type { RequestOptions } from '../../../src/links/types.ts'
 import { memberRecord } from '../../support/member-record.ts'
-import { fake, surroundings } from './parts.ts'
+import { fake, surroundings } from './surroundings.ts'
 
 function ending(fields: Partial<Peer> = {}, ledger: Partial<Ledger> = {}) {
   const around = surroundings()

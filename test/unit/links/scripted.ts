@@ -6,12 +6,12 @@ import assert from 'node:assert/strict'
 import type { LinkEnvironment } from '../../../src/links/context.ts'
 import { type Hello, OWN_FEATURES, writeHello } from '../../../src/links/frames/hello.ts'
 import {
+  encodeFragmentHeader,
   encodeFrame,
-  encodePartHeader,
   FRAME,
   FRAME_COST_BYTES,
   HEADER_BYTES,
-  MAX_PART_BYTES,
+  MAX_FRAGMENT_BYTES,
 } from '../../../src/links/frames/protocol.ts'
 import type { Message, Reply, SubscribeOptions } from '../../../src/links/types.ts'
 import type { Member, MemberStatus } from '../../../src/mail/member.ts'
@@ -20,7 +20,7 @@ import { type End, type LinkProcess, LinkWorld } from '../../support/link-world.
 import { resultOf } from './scene.ts'
 
 const NAMES = new Map<number, string>(Object.entries(FRAME).map(([name, type]) => [type, name]))
-const ROUTINE = ['hello', 'sync', 'credit', 'deadline', 'watch', 'confirm', 'topics', 'part']
+const ROUTINE = ['hello', 'sync', 'credit', 'deadline', 'watch', 'confirm', 'topics', 'fragment']
 /** The process chooses their numbers. */
 const NUMBERED = ['request', 'cancel', 'watch', 'topics', 'subscribed']
 
@@ -45,13 +45,13 @@ function format({ name, topic, number, payload }: Written): string {
     .join(' ')
 }
 
-/** A frame with a large payload: its header, and its parts. */
-export function inParts(text: string, bytes: number): Buffer[] {
+/** A frame with a large payload: its header, and its fragments. */
+export function inFragments(text: string, bytes: number): Buffer[] {
   const pieces = [parse(text)]
   pieces[0].writeUInt32BE(bytes, 1)
-  for (let left = bytes; left > 0; left -= MAX_PART_BYTES) {
-    const length = Math.min(left, MAX_PART_BYTES)
-    pieces.push(Buffer.concat([encodePartHeader(length), Buffer.alloc(length)]))
+  for (let left = bytes; left > 0; left -= MAX_FRAGMENT_BYTES) {
+    const length = Math.min(left, MAX_FRAGMENT_BYTES)
+    pieces.push(Buffer.concat([encodeFragmentHeader(length), Buffer.alloc(length)]))
   }
   return pieces
 }
@@ -144,7 +144,7 @@ export class Remote {
     let bytes = Buffer.concat([this.#rest, chunk])
     while (bytes.length >= HEADER_BYTES) {
       const start = HEADER_BYTES + bytes[HEADER_BYTES - 1]
-      const length = bytes.readUInt32BE(1) > MAX_PART_BYTES ? 0 : bytes.readUInt32BE(1)
+      const length = bytes.readUInt32BE(1) > MAX_FRAGMENT_BYTES ? 0 : bytes.readUInt32BE(1)
       if (bytes.length < start + length) break
       const [name, topic] = [NAMES.get(bytes[0]) ?? 'unknown', bytes.toString('utf8', HEADER_BYTES, start)]
       this.frames.push({
@@ -164,7 +164,7 @@ export class Remote {
     const frames = this.frames.slice(this.#answered)
     this.#answered = this.frames.length
     const replies = frames.flatMap((frame) => this.#repliesTo(frame))
-    if (this.unconfirmed >= 4 * MAX_PART_BYTES || frames.some(({ name }) => name === 'sync')) {
+    if (this.unconfirmed >= 4 * MAX_FRAGMENT_BYTES || frames.some(({ name }) => name === 'sync')) {
       replies.push(`credit #${this.unconfirmed}`)
       this.unconfirmed = 0
     }

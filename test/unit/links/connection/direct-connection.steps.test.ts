@@ -6,7 +6,7 @@ import type { LinkEnvironment } from '../../../../src/links/context.ts'
 import { FEATURE, OWN_FEATURES, readHello } from '../../../../src/links/frames/hello.ts'
 import { encodeFrame, FRAME } from '../../../../src/links/frames/protocol.ts'
 import { numbers } from '../scene.ts'
-import { hello, inParts, linked, type Remote, remoteAt, Script } from '../scripted.ts'
+import { hello, inFragments, linked, type Remote, remoteAt, Script } from '../scripted.ts'
 
 const DIRECT = hello({ features: OWN_FEATURES | FEATURE.direct })
 const TOKEN = Buffer.alloc(32, 5)
@@ -66,7 +66,7 @@ test('makes one offer, for enough reads within 2 s', async () => {
 
 for (const [load, frames] of [
   ['messages', (count: number) => numbers(count).map(() => 'message t =1')],
-  ['bytes', (count: number) => inParts('message t', count * 16 * 1024)],
+  ['bytes', (count: number) => inFragments('message t', count * 16 * 1024)],
 ] as const)
   for (const [count, offers] of [
     [60, 0],

@@ -8,7 +8,7 @@ import type { Wire } from '../../../../src/links/connection/wire.ts'
 import type { LinkStreams } from '../../../../src/links/context.ts'
 import { MAX_UNREAD_LINK_BYTES } from '../../../../src/mail/link-window.ts'
 import type { StreamEvents } from '../../../../src/mail/transport.ts'
-import { fake, surroundings } from '../parts.ts'
+import { fake, surroundings } from '../surroundings.ts'
 
 function listening() {
   const log: string[] = []

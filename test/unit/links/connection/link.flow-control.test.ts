@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { encodeFrame } from '../../../../src/links/frames/protocol.ts'
 import { MiB, numbers } from '../scene.ts'
-import { hello, inParts, linked, Script, watch } from '../scripted.ts'
+import { hello, inFragments, linked, Script, watch } from '../scripted.ts'
 
 const KiB = 1_024
 /** Its frame costs 64 KiB. */
@@ -139,8 +139,8 @@ test('lets topics take turns, with one large payload at a time', async () => {
     void a.publish(topic, Buffer.alloc(bytes, '.'), 'b')
   await run()
   assert.equal(
-    link.take('message', 'part').replaceAll(' =65536 bytes', ''),
-    'message x, part, message z, part =., message z =100 bytes, message y, part, part =..., message x, part, part =..',
+    link.take('message', 'fragment').replaceAll(' =65536 bytes', ''),
+    'message x, fragment, message z, fragment =., message z =100 bytes, message y, fragment, fragment =..., message x, fragment, fragment =..',
   )
 })
 
@@ -150,18 +150,18 @@ test('finishes a large payload whose topic is throttled or saturated meanwhile',
   const reply = await request('t', { payload: Buffer.alloc(MiB + 128 * KiB) })
   await link.send('throttle t', 'saturated t')
   await link.confirm()
-  assert.equal(link.count('part'), 18)
+  assert.equal(link.count('fragment'), 18)
   assert.equal(reply.state, 'pending')
 })
 
-test('abandons a large request with an empty part', async () => {
+test('abandons a large request with an empty fragment', async () => {
   const { a, link, run, request } = await linked()
   link.isPaused = true
   const reply = await request('t', { payload: Buffer.alloc(MiB + 128 * KiB), timeout: 10 })
   await run(600)
   link.take()
   await link.confirm()
-  assert.equal(link.take('part', 'cancel', 'deadline'), 'part')
+  assert.equal(link.take('fragment', 'cancel', 'deadline'), 'fragment')
   assert.equal(reply.state, 'timeout')
   assert.equal(a.stats['links.queued.bytes'], 0)
 })
@@ -276,7 +276,7 @@ test('fails a request whose large response finds no memory', async () => {
     ['message', 'pending'],
     ['response', 'full, may have run'],
   ]) {
-    await link.send(...inParts(`${type} #${id}`, 70_000))
+    await link.send(...inFragments(`${type} #${id}`, 70_000))
     assert.deepEqual(reply.state, expected)
   }
 })
@@ -307,12 +307,12 @@ test('frees a large frame after its last receiver, unless a socket may still rea
   assert.deepEqual(freed, [70_011, 80_011])
 })
 
-test('states the deadline of a large request before its last part', async () => {
+test('states the deadline of a large request before its last fragment', async () => {
   const { link, request } = await linked()
   await request('t', { payload: Buffer.alloc(140_000), timeout: 100 })
   assert.equal(
-    link.take('request', 'part', 'deadline').replace(/ =[^,]+/g, ''),
-    'request t, part, part, deadline #100, part',
+    link.take('request', 'fragment', 'deadline').replace(/ =[^,]+/g, ''),
+    'request t, fragment, fragment, deadline #100, fragment',
   )
 })
 

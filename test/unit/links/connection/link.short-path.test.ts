@@ -32,7 +32,7 @@ test('needs a further turn of the event loop for few lone requests', async (t: T
   assert.ok(!writes.some((bytes) => bytes.at(-10) === FRAME.credit))
 })
 
-test('writes the requests of one task together, and a long burst in parts', async () => {
+test('writes the requests of one task together, and a long burst in batches', async () => {
   const { world, a, writes } = await scene()
   for (const [count, expectedWrites] of [
     [10, 1],

@@ -15,8 +15,8 @@ import {
   OVERHEAD_BYTES,
 } from '../../../../src/links/frames/protocol.ts'
 import { BroadcastPacer } from '../../../../src/links/sending/broadcast-pacer.ts'
-import { fake, KiB, large, sized, surroundings } from '../parts.ts'
 import { numbers } from '../scene.ts'
+import { fake, KiB, large, sized, surroundings } from '../surroundings.ts'
 
 class BareLink extends Link {
   readonly outbox = new LinkOutbox(this.context.memory)

@@ -13,8 +13,8 @@ import { MemoryBudget } from '../../../../src/links/memory-budget.ts'
 import { Responses } from '../../../../src/links/receiving/responses.ts'
 import { Throttles } from '../../../../src/links/receiving/throttles.ts'
 import { Ledger } from '../../../../src/links/sending/ledger.ts'
-import { KiB, large, MiB, sized, surroundings } from '../parts.ts'
 import { numbers } from '../scene.ts'
+import { KiB, large, MiB, sized, surroundings } from '../surroundings.ts'
 
 const { lane: LANE } = OVERHEAD_BYTES
 const drain = (outbox: LinkOutbox, limit = MiB) => outbox.take(new Batch(limit), () => undefined)

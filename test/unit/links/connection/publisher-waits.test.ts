@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { LinkOutbox } from '../../../../src/links/connection/outbox.ts'
 import { MemoryBudget } from '../../../../src/links/memory-budget.ts'
-import { MiB, sized } from '../parts.ts'
+import { MiB, sized } from '../surroundings.ts'
 
 test('restores a raised limit when the receiver has caught up', () => {
   const outbox = new LinkOutbox(new MemoryBudget())

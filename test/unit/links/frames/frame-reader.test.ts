@@ -6,7 +6,7 @@ import { encodeFrame, FRAME } from '../../../../src/links/frames/protocol.ts'
 import type { FromRelay } from '../../../../src/mail/mail.ts'
 import { LinkWorld } from '../../../support/link-world.ts'
 import { MiB, numbers, pair, resultOf, WITH_KEY } from '../scene.ts'
-import { accepted, inParts, linked, Script } from '../scripted.ts'
+import { accepted, inFragments, linked, Script } from '../scripted.ts'
 
 test('counts headers in the window and in the memory, up to 8 KiB of them', async () => {
   const { a, link, run } = await linked()
@@ -59,7 +59,7 @@ test('handles no frame and counts no byte after a violation', async () => {
   assert.equal(a.stats['links.queued.bytes'], 0)
 })
 
-test('gives each message a payload of its own that can be replaced, up to a whole part', async () => {
+test('gives each message a payload of its own that can be replaced, up to a whole fragment', async () => {
   const { link, hold } = await accepted()
   const { calls } = hold('t')
   await link.send(
@@ -116,18 +116,18 @@ test('tells null from an empty response', async () => {
   )
 })
 
-test('keeps a large payload for 30 s after its last part, whatever arrives in between', async () => {
+test('keeps a large payload for 30 s after its last fragment, whatever arrives in between', async () => {
   const { a, link, run, timeUntil } = await accepted()
-  const [header, ...parts] = inParts('request t #1', 140_000)
+  const [header, ...fragments] = inFragments('request t #1', 140_000)
   const small = encodeFrame(FRAME.message, 0, 'u', 'split')
   a.record('t')
   await link.send(header)
   await run(1_000)
-  await link.send(parts[0])
+  await link.send(fragments[0])
   await run(1_000)
   for (const piece of [small.subarray(0, 12), small.subarray(12)]) await link.send(piece)
   assert.equal(await timeUntil(() => a.links.memory.held.bytes === 0), 29_000)
-  await link.send(...parts.slice(1))
+  await link.send(...fragments.slice(1))
   assert.equal(link.take(), 'failure full #1')
 })
 

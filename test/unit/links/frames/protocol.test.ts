@@ -7,8 +7,8 @@ import { LinkPayload } from '../../../../src/links/frames/link-payload.ts'
 import {
   copyPayload,
   encodeControl,
+  encodeFragmentHeader,
   encodeFrame,
-  encodePartHeader,
   FRAME,
   type Frame,
   HEADER_BYTES,
@@ -17,8 +17,8 @@ import {
 import { MemoryBudget } from '../../../../src/links/memory-budget.ts'
 import { Call, type Caller, Origin, ReceivedMessage } from '../../../../src/links/receiving/call.ts'
 import type { Message } from '../../../../src/links/types.ts'
-import { fake, KiB, large, MiB } from '../parts.ts'
 import { numbers } from '../scene.ts'
+import { fake, KiB, large, MiB } from '../surroundings.ts'
 
 function reading() {
   const frames: Frame[] = []
@@ -68,7 +68,7 @@ test('gives each large payload its own 30 s', () => {
     reader.read(frame.subarray(0, payloadStart(frame)))
     for (let i = 0; i < 59; i++) reader.tick()
     assert.deepEqual(memory.bytes, 200 * KiB)
-    reader.read(encodePartHeader(0))
+    reader.read(encodeFragmentHeader(0))
     assert.deepEqual(memory.bytes, 0)
   }
 })

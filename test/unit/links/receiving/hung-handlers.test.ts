@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { FRAME, frameOf } from '../../../../src/links/frames/protocol.ts'
 import { type Call, DetachedCall } from '../../../../src/links/receiving/call.ts'
 import { HungHandlers } from '../../../../src/links/receiving/hung-handlers.ts'
-import { fake, surroundings } from '../parts.ts'
+import { fake, surroundings } from '../surroundings.ts'
 
 function start() {
   const warnings: string[] = []

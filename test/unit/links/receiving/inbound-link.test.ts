@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FRAME } from '../../../../src/links/frames/protocol.ts'
 import { MiB } from '../scene.ts'
-import { accepted, hello, inParts, linked, Script } from '../scripted.ts'
+import { accepted, hello, inFragments, linked, Script } from '../scripted.ts'
 
 for (const [name, frames, ms] of [
   ['a message', [hello(), 'message u'], 3_000],
@@ -233,7 +233,7 @@ test('confirms what it has read at a tick, after a quarter of the window, and at
   assert.equal(link.take('credit'), '')
   await run(1_000)
   assert.equal(link.take('credit', 'sync'), 'credit #67')
-  await link.send(...inParts('message u', MiB / 4 - 5 * 64))
+  await link.send(...inFragments('message u', MiB / 4 - 5 * 64))
   assert.equal(link.take('credit'), 'credit #262144')
   await link.send('message u')
   await a.links.close(new Error())

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { encodeFrame, FRAME } from '../../../../src/links/frames/protocol.ts'
 import { OWN_QUEUE } from '../../../../src/links/receiving/subscriptions.ts'
 import { MiB, never, numbers } from '../scene.ts'
-import { accepted, hello, inParts, type Remote, Script, watch } from '../scripted.ts'
+import { accepted, hello, inFragments, type Remote, Script, watch } from '../scripted.ts'
 
 /** The next requests have `ms` left when the clock of their caller shows `clock`. */
 function deadline(ms: number, clock: number): Buffer {
@@ -236,7 +236,7 @@ test('does the same for the senders that hold much while half of the memory is u
   const { link, dial, hold } = await accepted({ memoryLimitBytes: MiB })
   const { calls } = hold('t')
   hold('u')
-  await (await dial('c')).send(...inParts('message u', MiB / 2))
+  await (await dial('c')).send(...inFragments('message u', MiB / 2))
   await link.send(...requests(4).map((one) => sized(one, 30_000)))
   assert.equal(calls.length, 3)
 })
@@ -265,9 +265,9 @@ test('reports a message without memory before the next one, whose subscription t
   const { a, link } = await accepted(SMALL)
   const first = a.record('t')
   await link.send(
-    ...inParts('message u', 70_000),
-    ...inParts('gap t', 70_000),
-    ...inParts('request u #1', 70_000),
+    ...inFragments('message u', 70_000),
+    ...inFragments('gap t', 70_000),
+    ...inFragments('request u #1', 70_000),
   )
   assert.deepEqual(a.log, [])
   assert.equal(link.take(), 'failure no-subscriber #1')
@@ -490,7 +490,7 @@ test('closes a link whose control frames pile up', async () => {
   assert.equal(a.stats['links.queued.bytes'], 0)
 })
 
-test('derives each limit from a small budget, and reports the fullest part', () => {
+test('derives each limit from a small budget, and reports the fullest account', () => {
   const { a } = new Script({ memoryLimitBytes: 1_280 })
   const { memory } = a.links
   const accounts = [memory.queued, memory.responses, memory.held, memory.backlog, memory.unread]
@@ -524,18 +524,18 @@ test('keeps a reserve for senders that hold little', () => {
     [1, 2].map((bytes) => memory.canHold(128 * MiB - 1, bytes)),
     [true, false],
   )
-  for (const [part, full] of [
+  for (const [account, full] of [
     [memory.held, 512 * MiB],
     [memory.backlog, 1_024 * MiB],
   ] as const) {
-    part.bytes = full + 64 * MiB - 1
+    account.bytes = full + 64 * MiB - 1
     assert.deepEqual(
       [65_535, 65_536].map((held) => memory.canHold(held, 1)),
       [true, false],
     )
-    part.bytes += 1
+    account.bytes += 1
     assert.equal(memory.canHold(0, 1), false)
-    part.bytes = 0
+    account.bytes = 0
   }
 })
 

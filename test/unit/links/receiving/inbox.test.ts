@@ -10,8 +10,8 @@ import { type Entry, TopicSubscribers } from '../../../../src/links/receiving/to
 import { Shedding } from '../../../../src/links/shedding.ts'
 import type { Message } from '../../../../src/links/types.ts'
 import { IdMap } from '../../../../src/util/id-map.ts'
-import { fake, KiB, MiB, surroundings } from '../parts.ts'
 import { numbers } from '../scene.ts'
+import { fake, KiB, MiB, surroundings } from '../surroundings.ts'
 
 function receiving(concurrency = Number.POSITIVE_INFINITY, changes: Partial<LinkEnvironment> = {}) {
   const log: string[] = []

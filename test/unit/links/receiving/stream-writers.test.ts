@@ -3,11 +3,11 @@ import { test } from 'node:test'
 import { signalDeadlines } from '../../../../src/links/frames/deadline.ts'
 import { FEATURE, OWN_FEATURES } from '../../../../src/links/frames/hello.ts'
 import {
-  CHUNK_COST_BYTES,
   encodeFrame,
   FRAME,
   MAX_STREAM_WINDOW_BYTES,
   MODE,
+  PART_COST_BYTES,
 } from '../../../../src/links/frames/protocol.ts'
 import { deferred } from '../../../../src/util/deferred.ts'
 import { endless, STREAMS } from '../jobs.ts'
@@ -33,12 +33,12 @@ async function acceptedFromOld() {
 async function scene(streams: number, accept = acceptedFromOld) {
   const script = await accept()
   const { link, a, world } = script
-  const { seen, handler } = endless(EIGHTH - CHUNK_COST_BYTES)
+  const { seen, handler } = endless(EIGHTH - PART_COST_BYTES)
   world.microtasks = 100
   a.subscribe('t', handler)
   link.isPaused = streams > 1
   await link.send(STREAMS, ...numbers(streams).map((id) => `request t #${id}`))
-  const sentOf = (id: number) => link.numbersOf('chunk').filter((one) => one === id).length
+  const sentOf = (id: number) => link.numbersOf('part').filter((one) => one === id).length
   return { ...script, seen, sentOf }
 }
 
@@ -99,7 +99,7 @@ test('an error follows the parts before it, and the parts of a slow iterable are
   await link.send(STREAMS, 'request t #1')
   later.resolve()
   await run(1)
-  assert.match(link.take(), /^chunk #1 =part, failure threw #1/)
+  assert.match(link.take(), /^part #1 =part, failure threw #1/)
 })
 
 test('only an open-ended stream passes no deadline on to nested requests', async () => {

@@ -10,7 +10,7 @@ import { MessageIterators } from '../../../../src/links/receiving/message-iterat
 import { Subscriptions } from '../../../../src/links/receiving/subscriptions.ts'
 import { TopicAnnouncer } from '../../../../src/links/receiving/topic-announcer.ts'
 import { BORROWS_PAYLOADS } from '../../../../src/mail/payload.ts'
-import { fake, MiB, surroundings } from '../parts.ts'
+import { fake, MiB, surroundings } from '../surroundings.ts'
 
 function subscribing(isShared = false) {
   const around = surroundings({ isShared })

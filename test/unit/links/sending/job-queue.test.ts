@@ -161,7 +161,7 @@ test('after a job has expired, one that would finish too late makes way for the 
     await add({ timeout: 1_600 }, 'in time')
     await run(400)
     // Without a timeout, only the first part of a stream has a deadline.
-    await link.send(stream ? 'chunk #last' : 'response #last')
+    await link.send(stream ? 'part #last' : 'response #last')
     await run(600)
     link.take()
     await link.send('response #last', 'places t #1')
@@ -216,7 +216,7 @@ test('a job that was refused can return once more before it is sent again', asyn
   assert.equal(a.links.sender.jobs.waitingJobs, 1)
 })
 
-test('a large job that is partly sent is recalled only after its last part, and moves completely', async () => {
+test('a large job that is partly sent is recalled only after its last fragment, and moves completely', async () => {
   const { add, links, chosen, run } = await scene(2)
   for (const link of links) link.isPaused = true
   const job = await add({}, new Uint8Array(2 * MiB))
@@ -229,7 +229,7 @@ test('a large job that is partly sent is recalled only after its last part, and 
   assert.equal(first.count('recall'), 1)
   await first.send('failure recalled #last')
   await next.send('places t #1')
-  assert.equal(next.count('part'), first.count('part'))
+  assert.equal(next.count('fragment'), first.count('fragment'))
   await next.send('response #last')
   assert.equal(job.state, 'resolved')
 })

@@ -215,7 +215,7 @@ test('aborts the signal of the handler when the caller times out, aborts, ends o
   }
 })
 
-test('does not run a request that was given up in a queue, in a backlog or between its parts', async () => {
+test('does not run a request that was given up in a queue, in a backlog or between its fragments', async () => {
   const { world, a, b, result } = await pair()
   const ran: string[] = []
   b.subscribe('work', (message) => (message.isRequest ? void ran.push('request') : world.sleep(800)))
@@ -306,7 +306,7 @@ test('stops calling a handler while its large responses wait, and serves other t
   assert.deepEqual(await tally(world, requests), { [large]: 40 })
 })
 
-test('sends a small request between the parts of a large one', async () => {
+test('sends a small request between the fragments of a large one', async () => {
   const { world, a, b, result } = await pair()
   b.subscribe('upload', () => 'done')
   world.bytesPerMs = 12_500

@@ -271,7 +271,7 @@ test('reports a gap before the messages that waited, and sends a partial message
   assert.deepEqual(b.log, ['lost', String(4 * MiB), '2'])
 })
 
-test('reports a gap if the link breaks inside the last part of a message', async () => {
+test('reports a gap if the link breaks inside the last fragment of a message', async () => {
   const { world, a, b } = await pair()
   await world.outcome(b.record('news').ready)
   let remaining = 4 * 65_536

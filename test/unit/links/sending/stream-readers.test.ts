@@ -3,16 +3,16 @@ import { test } from 'node:test'
 import type { LinkEnvironment } from '../../../../src/links/context.ts'
 import { FEATURE, OWN_FEATURES } from '../../../../src/links/frames/hello.ts'
 import {
-  CHUNK_COST_BYTES,
   encodeFrame,
   FRAME,
   MAX_STREAM_WINDOW_BYTES,
   MODE,
+  PART_COST_BYTES,
 } from '../../../../src/links/frames/protocol.ts'
 import { Parts, type StreamEnd } from '../../../../src/links/sending/stream-readers.ts'
 import { DONE } from '../../../../src/util/async-iterable.ts'
 import { SMALL_BUDGET, submit } from '../jobs.ts'
-import { inParts, linked, Script } from '../scripted.ts'
+import { inFragments, linked, Script } from '../scripted.ts'
 
 /** The cost of a part. */
 const EIGHTH = MAX_STREAM_WINDOW_BYTES / 8
@@ -32,13 +32,13 @@ async function scene(
   const open = async (count = 1, signal?: AbortSignal) => {
     const call = a.links.sender.request('b', 't', '', { stream: true, signal })
     await run()
-    const chunk = encodeFrame(
-      FRAME.chunk,
+    const part = encodeFrame(
+      FRAME.part,
       link.numbersOf('request').at(-1),
       '',
-      Buffer.alloc(EIGHTH - CHUNK_COST_BYTES),
+      Buffer.alloc(EIGHTH - PART_COST_BYTES),
     )
-    const add = (more = 1) => link.send(...Array(more).fill(chunk))
+    const add = (more = 1) => link.send(...Array(more).fill(part))
     await add(count)
     const parts = await call
     assert.ok(parts instanceof Parts)
@@ -118,9 +118,9 @@ test('a part for which there is no memory fails its stream, and leaves no gap', 
   const { parts } = await open()
   await parts.next()
   memory.held.bytes += memory.maxBytes
-  await link.send(...inParts(`chunk #${link.numbersOf('request').at(-1)}`, 2 * MAX_STREAM_WINDOW_BYTES))
+  await link.send(...inFragments(`part #${link.numbersOf('request').at(-1)}`, 2 * MAX_STREAM_WINDOW_BYTES))
   memory.held.bytes -= memory.maxBytes
-  await link.send('chunk #last', 'response #last')
+  await link.send('part #last', 'response #last')
   await assert.rejects(parts.next(), { reason: 'full', mayHaveRun: true })
 })
 

@@ -37,7 +37,7 @@ async function reader() {
     const call = a.links.sender.request('b', 't', '', { stream: true })
     await run()
     const id = link.numbersOf('request').at(-1)
-    await link.send(...pieces.map((piece) => encodeFrame(FRAME.chunk, id, '', piece)), end)
+    await link.send(...pieces.map((piece) => encodeFrame(FRAME.part, id, '', piece)), end)
     const stream = await call
     assert.ok('next' in stream)
     const parts: Reply[] = []
@@ -130,7 +130,7 @@ test('a reader may stop within a character', async () => {
   const { a, link, run } = await linked()
   const call = a.links.sender.request('b', 't', '', { stream: true })
   await run()
-  await link.send(encodeFrame(FRAME.chunk, link.numbersOf('request').at(-1), '', Uint8Array.of(0x61, 0xc3)))
+  await link.send(encodeFrame(FRAME.part, link.numbersOf('request').at(-1), '', Uint8Array.of(0x61, 0xc3)))
   const parts = await call
   assert.ok('next' in parts)
   assert.equal((await parts.next()).value.text(), 'a')

@@ -1,4 +1,4 @@
-/** What a part of links needs to run alone. */
+/** What a component of links needs to run alone. */
 import { type Delivery, Outgoing } from '../../../src/links/connection/outbox.ts'
 import type { LinkContext, LinkEnvironment } from '../../../src/links/context.ts'
 import { encodeFrame, FRAME } from '../../../src/links/frames/protocol.ts'
