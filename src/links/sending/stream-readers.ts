@@ -31,7 +31,7 @@ class Read {
   /** A stream must not be collected while a read waits. */
   readonly stream: Parts
   readonly promise: Promise<IteratorResult<Reply>>
-  declare resolve: (result: IteratorResult<Reply>) => void
+  declare resolve: (result: IteratorResult<Reply> | Promise<never>) => void
   declare reject: (error: unknown) => void
 
   constructor(stream: Parts) {
@@ -147,15 +147,12 @@ export class PartReader implements PartSink {
     this.idleTicks = 0
     this.#expiresAt = NEVER
     this.#closeIfAborted()
-    const read = new Read(stream)
     const frame = this.#parts.shift()
-    if (frame !== undefined) {
-      this.#count(-costOf(frame))
-      this.#deliver(frame, read)
-    } else if (this.#end === undefined) this.#reads.push(read)
-    else this.#deliverEnd(this.#end, read)
+    if (frame === undefined) return this.#awaitPart(new Read(stream))
+    this.#count(-costOf(frame))
+    const result = this.#take(frame)
     this.#renewWindow()
-    return read.promise
+    return Promise.resolve(result)
   }
 
   /** The application wants no more parts. By default, further reads end normally unless the stream has failed. */
@@ -209,7 +206,7 @@ export class PartReader implements PartSink {
 
   #add(frame: Frame): void {
     const read = this.#reads.shift()
-    if (read !== undefined) return this.#deliver(frame, read)
+    if (read !== undefined) return read.resolve(this.#take(frame))
     this.#all.makeRoom()
     if (this.#end !== undefined) return
     this.#parts.push(frame)
@@ -217,13 +214,20 @@ export class PartReader implements PartSink {
     this.#start()
   }
 
-  #deliver(frame: Frame, read: Read): void {
+  #awaitPart(read: Read): Promise<IteratorResult<Reply>> {
+    if (this.#end === undefined) this.#reads.push(read)
+    else this.#deliverEnd(this.#end, read)
+    this.#renewWindow()
+    return read.promise
+  }
+
+  #take(frame: Frame): IteratorResult<Reply> | Promise<never> {
     this.#window?.onRead(costOf(frame))
     try {
-      read.resolve({ done: false, value: this.#text.partOf(this.request.call.member, frame) })
+      return { done: false, value: this.#text.partOf(this.request.call.member, frame) }
     } catch (error) {
-      read.reject(error)
       this.close({ error })
+      return Promise.reject(error)
     }
   }
 

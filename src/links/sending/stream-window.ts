@@ -35,6 +35,8 @@ export class StreamWindow {
   #readBytes = 0
   #reservedBytes = 0
   #ticksSinceRenewal = 0
+  /** `postponed`: a tick has come between the first part and the first read. */
+  #reading: 'expected' | 'postponed' | 'begun' = 'expected'
 
   constructor(pool: WindowPool, initialBytes: number) {
     this.#pool = pool
@@ -51,6 +53,7 @@ export class StreamWindow {
 
   onRead(cost: number): void {
     this.#readBytes += cost
+    this.#reading = 'begun'
   }
 
   /** Returns the credit that the caller must send now, or 0. */
@@ -59,7 +62,7 @@ export class StreamWindow {
     while (size < MAX_STREAM_WINDOW_BYTES && size < 2 * (this.#readBytes + unreadBytes)) size *= 2
     // Most calls end here, without a look at the memory.
     if (!this.#isWorthFrame(size, unreadBytes)) return 0
-    size = Math.min(size, Math.floor(MAX_FREE_SHARE * (unreadBytes + this.#freeBytes - this.#lastPartBytes)))
+    size = Math.min(size, this.#affordableSize(unreadBytes))
     if (isReaderWaiting) size = Math.max(size, INITIAL_STREAM_WINDOW_BYTES)
     if (size < INITIAL_STREAM_WINDOW_BYTES || !this.#isWorthFrame(size, unreadBytes)) return 0
     const addedBytes = size - unreadBytes - this.#creditBytes
@@ -71,6 +74,7 @@ export class StreamWindow {
   tick(): void {
     this.#readBytes = Math.floor(this.#readBytes / 2)
     this.#ticksSinceRenewal += 1
+    if (this.#reading === 'expected') this.#reading = 'postponed'
     this.#setCredit(this.#creditBytes)
   }
 
@@ -84,9 +88,17 @@ export class StreamWindow {
     return credit > 0 && credit - this.#creditBytes >= Math.min(size / 2, MAX_STREAM_WINDOW_BYTES / 4)
   }
 
-  get #freeBytes(): number {
-    const { memory, reservedBytes } = this.#pool
+  #affordableSize(unreadBytes: number): number {
+    const ownBytes = unreadBytes - this.#lastPartBytes
+    // A caller that awaits a whole batch before it reads would wait for the places of its own streams.
+    if (this.#reading === 'postponed' && this.#pool.memory.jobs.bytes > 0)
+      return ownBytes + this.#freeBytesOf(1)
     const share = MAX_RESERVED_SHARE[this.#readBytes >= MAX_STREAM_WINDOW_BYTES ? 'fast' : 'slow']
+    return Math.floor(MAX_FREE_SHARE * (ownBytes + this.#freeBytesOf(share)))
+  }
+
+  #freeBytesOf(share: number): number {
+    const { memory, reservedBytes } = this.#pool
     const unusedBytes = Math.min(
       share * memory.parts.maxBytes - memory.parts.bytes,
       memory.maxBytes - memory.bytes,

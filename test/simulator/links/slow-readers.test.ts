@@ -93,3 +93,11 @@ test('tokens are not delayed after a large stream of their topic', async (t) => 
   await sim.settled(Promise.all(times(8, () => readAll(a.request('n2', 'mixed', 'large', PATIENT)))))
   assert.equal((await sim.settled(readAll(a.request('n2', 'mixed', 'tokens', PATIENT)), 500)).length, 20)
 })
+
+test('a batch that is opened before it is read may use all the memory for parts', async (t) => {
+  const { sim, a, b } = await scene(t, GATEWAY, 2)
+  serve(b, 4)
+  const sizes = times(6, () => 65_536)
+  const streams = await sim.settled(Promise.all(times(80, () => a.requestAny('file', sizes, PATIENT))), '10s')
+  for (const parts of streams) assert.equal((await sim.settled(readAll(parts))).length, 6)
+})

@@ -104,3 +104,14 @@ test('credit that is not used within 10 s reserves no memory until the next rene
   roundTrip()
   assert.equal(pool.reservedBytes, 97 * KiB)
 })
+
+test('only a stream whose reading is postponed while jobs wait may use the last memory', () => {
+  for (const missing of ['nothing', 'the tick', 'the jobs', 'the delay']) {
+    const { pool, window, fill, renew } = scene()
+    pool.memory.parts.bytes = 31 * MiB
+    if (missing !== 'the jobs') pool.memory.jobs.bytes = 1
+    if (missing === 'the delay') window.onRead(1)
+    if (missing !== 'the tick') window.tick()
+    assert.equal(renew(fill()), missing === 'nothing' ? 32 : 0, missing)
+  }
+})
