@@ -21,7 +21,7 @@ const fragments = blocks.filter(({ info }) => info.endsWith(' fragment') || info
 
 /** Kinds of code blocks that another test runs, or that are data. */
 const KNOWN =
-  /^(js|ts|js fragment|js bundle|js recipe|ts recipe|ts fragment|ts signature|sh|sh agent|text|json|yaml|ini|sql|dockerfile)$/
+  /^(js|ts|js fragment|js bundle|js recipe|ts recipe|ts fragment|ts signature|sh|sh agent|text|json|yaml|ini|sql|promql|dockerfile)$/
 
 async function run({ code, info, output, page, line }: Block): Promise<void> {
   const folder = programFolder()
