@@ -297,3 +297,12 @@ test('at most 256 idle queues are kept for their failures', async () => {
   await run(30_000)
   assert.equal(keys.filter((key) => sender.jobs.find('t', key)).length, 256)
 })
+
+test('a job that a worker refuses after its maxWait fails at once, and is offered to no other', async () => {
+  const { add, run, chosen } = await scene(2)
+  const job = await add({ maxWait: 30 })
+  await run(40)
+  await chosen()?.send('failure busy #last')
+  assert.match(job.state, /\(full\)/)
+  assert.equal(chosen(), undefined)
+})
