@@ -32,6 +32,12 @@ class CutPart extends ReceivedReply {
     this.#last = last
   }
 
+  /** No JSON ends within a character, and a reader that only tries `json()` must not have omitted one. */
+  override json<Value = unknown>(): Value {
+    if (this.#last !== undefined) throw new PayloadUnreadable(`the answer of ${this.from}`, 'text in UTF-8')
+    return super.json()
+  }
+
   override text(): string {
     const { from, payload } = this
     const last = this.#last

@@ -137,3 +137,17 @@ test('a reader may stop within a character', async () => {
   await parts.return()
   assert.equal((await parts.next()).done, true)
 })
+
+test('a reader that tries json() on binary parts gets all of them', async () => {
+  const read = await reader()
+  const pieces = [Buffer.from('{"a":1}'), Buffer.of(5, 6, 0xe2), Buffer.of(1, 2), Buffer.from('2')]
+  const values: unknown[] = []
+  await read(pieces, (part) => {
+    try {
+      values.push(part.json())
+    } catch (error) {
+      values.push(Object(error).code)
+    }
+  })
+  assert.deepEqual(values, [{ a: 1 }, UNREADABLE.code, UNREADABLE.code, 2])
+})
