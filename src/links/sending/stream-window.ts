@@ -24,6 +24,8 @@ export interface WindowPool {
   readonly memory: MemoryBudget
   /** What may still arrive beyond the initial windows. */
   reservedBytes: number
+  /** Whether the application seems to await a whole batch of calls before it reads their streams. */
+  awaitsBatch: boolean
 }
 
 export class StreamWindow {
@@ -35,12 +37,16 @@ export class StreamWindow {
   #readBytes = 0
   #reservedBytes = 0
   #ticksSinceRenewal = 0
-  /** `postponed`: a tick has come between the first part and the first read. */
+  /** `postponed`: the first part has not been read in its turn. */
   #reading: 'expected' | 'postponed' | 'begun' = 'expected'
 
   constructor(pool: WindowPool, initialBytes: number) {
     this.#pool = pool
     this.#creditBytes = initialBytes
+  }
+
+  get isPostponed(): boolean {
+    return this.#reading === 'postponed'
   }
 
   /** Returns false if the worker had no credit for the part. */
@@ -71,10 +77,15 @@ export class StreamWindow {
     return addedBytes
   }
 
+  /** The application has had the time to begin reading. */
+  onTurnEnded(): void {
+    if (this.#reading === 'expected') this.#reading = 'postponed'
+  }
+
   tick(): void {
     this.#readBytes = Math.floor(this.#readBytes / 2)
     this.#ticksSinceRenewal += 1
-    if (this.#reading === 'expected') this.#reading = 'postponed'
+    this.onTurnEnded()
     this.#setCredit(this.#creditBytes)
   }
 
@@ -90,9 +101,8 @@ export class StreamWindow {
 
   #affordableSize(unreadBytes: number): number {
     const ownBytes = unreadBytes - this.#lastPartBytes
-    // A caller that awaits a whole batch before it reads would wait for the places of its own streams.
-    if (this.#reading === 'postponed' && this.#pool.memory.jobs.bytes > 0)
-      return ownBytes + this.#freeBytesOf(1)
+    // The rest of the batch waits for the places of these streams.
+    if (this.isPostponed && this.#pool.awaitsBatch) return ownBytes + this.#freeBytesOf(1)
     const share = MAX_RESERVED_SHARE[this.#readBytes >= MAX_STREAM_WINDOW_BYTES ? 'fast' : 'slow']
     return Math.floor(MAX_FREE_SHARE * (ownBytes + this.#freeBytesOf(share)))
   }

@@ -94,10 +94,31 @@ test('tokens are not delayed after a large stream of their topic', async (t) => 
   assert.equal((await sim.settled(readAll(a.request('n2', 'mixed', 'tokens', PATIENT)), 500)).length, 20)
 })
 
-test('a batch that is opened before it is read may use all the memory for parts', async (t) => {
+for (const method of ['request', 'requestOwner', 'requestAny'] as const)
+  test(`a batch of ${method}() that is opened before it is read may use all the memory for parts`, async (t) => {
+    const { sim, a, b } = await scene(t, GATEWAY, 2)
+    serve(b, 2)
+    const sizes = times(6, () => 65_536)
+    const open = {
+      request: () => a.request('n2', 'file', sizes, { stream: true }),
+      requestOwner: () => a.requestOwner('key', 'file', sizes, { name: 'n2', stream: true }),
+      requestAny: () => a.requestAny('file', sizes, { stream: true }),
+    }[method]
+    const streams = await sim.settled(Promise.all(times(80, open)), '1s')
+    for (const parts of streams) assert.equal((await sim.settled(readAll(parts))).length, 6)
+  })
+
+test('slow downloads that are read a moment after their calls resolve are not taken for a batch', async (t) => {
   const { sim, a, b } = await scene(t, GATEWAY, 2)
-  serve(b, 4)
+  serve(b)
   const sizes = times(6, () => 65_536)
-  const streams = await sim.settled(Promise.all(times(80, () => a.requestAny('file', sizes, PATIENT))), '10s')
-  for (const parts of streams) assert.equal((await sim.settled(readAll(parts))).length, 6)
+  const download = async (i: number) => {
+    await sleep(3 * i)
+    const parts = await a.request('n2', 'file', sizes, PATIENT)
+    await sleep(50)
+    let count = 0
+    for await (const _ of parts) count += await sleep(600).then(() => 1)
+    assert.equal(count, sizes.length)
+  }
+  await sim.settled(Promise.all(times(400, download)), '10s')
 })

@@ -8,7 +8,7 @@ const MiB = 1024 * KiB
 
 /** Parts may use 32 MiB. All amounts are in KiB. */
 function scene() {
-  const pool = { memory: new MemoryBudget(64 * MiB), reservedBytes: 0 }
+  const pool = { memory: new MemoryBudget(64 * MiB), reservedBytes: 0, awaitsBatch: false }
   const window = new StreamWindow(pool, 32 * KiB)
   /** The worker uses up its credit. Returns how much it has sent. */
   const fill = (part = 1) => {
@@ -105,11 +105,11 @@ test('credit that is not used within 10 s reserves no memory until the next rene
   assert.equal(pool.reservedBytes, 97 * KiB)
 })
 
-test('only a stream whose reading is postponed while jobs wait may use the last memory', () => {
-  for (const missing of ['nothing', 'the tick', 'the jobs', 'the delay']) {
+test('only a stream whose reading is postponed during a batch may use the last memory', () => {
+  for (const missing of ['nothing', 'the tick', 'the batch', 'the delay']) {
     const { pool, window, fill, renew } = scene()
     pool.memory.parts.bytes = 31 * MiB
-    if (missing !== 'the jobs') pool.memory.jobs.bytes = 1
+    pool.awaitsBatch = missing !== 'the batch'
     if (missing === 'the delay') window.onRead(1)
     if (missing !== 'the tick') window.tick()
     assert.equal(renew(fill()), missing === 'nothing' ? 32 : 0, missing)
