@@ -2,10 +2,11 @@
  * Outlier detection for one job queue. A worker whose handler throws at once always has a free place,
  * so it would otherwise get most of the jobs.
  *
- * A worker is failing after several jobs in a row have thrown, and until one succeeds. Unless all workers
- * are failing, the queue avoids it: the worker gets only a single job now and then, which shows whether
- * it has recovered.
+ * A worker is failing after several jobs in a row have thrown. Unless all workers are failing, the queue
+ * avoids it: the worker gets only a single job now and then. It has recovered when such a job succeeds,
+ * or runs for much longer than its failures took.
  */
+import { NEVER } from '../../util/time.ts'
 import { TICK_INTERVAL_MS } from '../frames/protocol.ts'
 
 const MAX_FAILURES_IN_ROW = 5
@@ -21,6 +22,14 @@ const SKIPPED_JOBS_PER_WORKER = 4
  * for this time, or for this share of the oldest job's timeout.
  */
 const MAX_STILL = { ms: 10_000, share: 1 / 3 } as const
+/** A long job would leave the other places of a recovered worker unused until its end. */
+const RECOVERED_AFTER = { minMs: 1_000, longestFailures: 2 } as const
+
+/** The time limits of the oldest waiting job. */
+interface WaitLimits {
+  readonly call: { readonly timeout: number }
+  readonly maxWaitMs: number | undefined
+}
 
 /** How the last jobs of a worker have ended. */
 export class WorkerHealth {
@@ -33,6 +42,9 @@ export class WorkerHealth {
   jobsToSkip = 0
   /** Whether the queue has stood still since the worker's last job. */
   isJobDue = false
+  longestFailureMs = 0
+  /** The ticks since its first job after its last failure. Undefined until it gets that job. */
+  ticksWithoutFailure: number | undefined
 }
 
 export interface JudgedWorker {
@@ -82,21 +94,25 @@ export class FailingWorkers {
   onSent({ health }: JudgedWorker, isRepeated: boolean): void {
     if (health.isFailing) this.#stillTicks = undefined
     health.isJobDue = false
+    health.ticksWithoutFailure ??= 0
     for (const worker of this.#avoided) {
       if (!isRepeated) worker.health.jobsToSkip -= 1
       worker.updateWaiting()
     }
   }
 
-  onThrew({ health }: JudgedWorker, error: string, isMidStream: boolean): void {
+  onThrew({ health }: JudgedWorker, error: string, isMidStream: boolean, elapsedMs: number): void {
     health.lastError = error
     health.failsMidStream = isMidStream
-    health.jobsToSkip = SKIPPED_JOBS_PER_WORKER * this.#workers.length
+    health.longestFailureMs = Math.max(elapsedMs, health.failuresInRow > 0 ? health.longestFailureMs : 0)
+    health.ticksWithoutFailure = undefined
     health.failuresInRow += 1
+    // The cause may be a series of invalid jobs, at first and while another worker keeps throwing too.
+    const isDoubtful =
+      !health.isFailing || this.#workers.some(({ health }) => !health.isFailing && health.failuresInRow > 1)
+    health.jobsToSkip = (isDoubtful ? 1 : SKIPPED_JOBS_PER_WORKER) * this.#workers.length
     if (health.isFailing || health.failuresInRow < this.#maxFailures) return
     health.isFailing = true
-    // The cause may still be a series of invalid jobs, so the first pause is short.
-    health.jobsToSkip = this.#workers.length
     this.#selectAvoided()
   }
 
@@ -108,6 +124,7 @@ export class FailingWorkers {
       TOLERANCE.perFailure * failures,
     )
     health.failuresInRow = 0
+    health.isReported = false
     // If all workers were failing, their common cause has ended.
     if (health.isFailing && this.#avoided.length === 0)
       for (const worker of this.#workers) worker.health.failuresInRow = 0
@@ -115,13 +132,25 @@ export class FailingWorkers {
     if (health.isFailing || (failures > 0 && this.#avoided.length > 0)) this.#selectAvoided()
   }
 
-  tick(timeoutMs = Number.POSITIVE_INFINITY): void {
-    const maxTicks = Math.min(MAX_STILL.ms, MAX_STILL.share * timeoutMs) / TICK_INTERVAL_MS
-    if (this.#stillTicks === undefined || ++this.#stillTicks < maxTicks) return
+  tick(oldestJob?: WaitLimits): void {
+    for (const worker of this.#avoided) this.#checkRecovery(worker)
+    if (this.#stillTicks === undefined || ++this.#stillTicks * TICK_INTERVAL_MS < maxStillMsOf(oldestJob))
+      return
     for (const worker of this.#avoided) {
       worker.health.isJobDue = true
       worker.updateWaiting()
     }
+  }
+
+  /** The worker keeps its count of failures, so that the next one makes it failing again. */
+  #checkRecovery({ health, pendingJobs }: JudgedWorker): void {
+    if (pendingJobs === 0) health.ticksWithoutFailure = undefined
+    if (health.ticksWithoutFailure === undefined) return
+    const runningMs = health.ticksWithoutFailure++ * TICK_INTERVAL_MS
+    const { minMs, longestFailures } = RECOVERED_AFTER
+    if (runningMs < Math.max(minMs, longestFailures * health.longestFailureMs)) return
+    health.isFailing = false
+    this.#selectAvoided()
   }
 
   get #maxFailures(): number {
@@ -139,4 +168,11 @@ export class FailingWorkers {
       worker.health.isReported = true
     }
   }
+}
+
+/** A job that `maxWait` would refuse before the next tick has nothing to lose at an avoided worker. */
+function maxStillMsOf(job: WaitLimits | undefined): number {
+  if (job === undefined) return MAX_STILL.ms
+  const { call, maxWaitMs = NEVER } = job
+  return Math.min(MAX_STILL.ms, MAX_STILL.share * call.timeout, maxWaitMs - TICK_INTERVAL_MS)
 }

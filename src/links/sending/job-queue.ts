@@ -95,8 +95,8 @@ class Worker implements JobWorker, JudgedWorker, PlaceWaiter {
     this.#queue.failing.onSucceeded(this)
   }
 
-  onThrew(error: string, isMidStream: boolean): void {
-    this.#queue.failing.onThrew(this, error, isMidStream)
+  onThrew(error: string, isMidStream: boolean, elapsedMs: number): void {
+    this.#queue.failing.onThrew(this, error, isMidStream, elapsedMs)
   }
 
   warnOfFailures(): void {
@@ -258,7 +258,7 @@ export class JobQueue implements JobOwner {
     for (const one of this.#destinations) if (one.member !== undefined) one.watch()
     this.#wasUsed = false
     if (this.waiting.length > 0) this.failing.onWaiting()
-    this.failing.tick(this.waiting.oldest?.call.timeout)
+    this.failing.tick(this.waiting.oldest)
   }
 
   update(): void {

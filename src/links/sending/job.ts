@@ -18,7 +18,7 @@ export interface JobWorker {
   onNoHandler(): void
   onFinished(): void
   onSucceeded(): void
-  onThrew(error: string, isMidStream: boolean): void
+  onThrew(error: string, isMidStream: boolean, elapsedMs: number): void
 }
 
 export interface JobOwner {
@@ -98,7 +98,8 @@ export class Job extends Request {
   override failRemotely(reason: RequestFailure, mayHaveRun: boolean, cause?: RemoteError): void {
     if (reason === 'threw') {
       this.#hasCountedOutcome = true
-      this.worker?.onThrew(cause?.message ?? '', this.parts?.hasStarted === true)
+      const elapsedMs = this.context.environment.now() - (this.sentAt ?? this.startedAt)
+      this.worker?.onThrew(cause?.message ?? '', this.parts?.hasStarted === true, elapsedMs)
     }
     if (mayHaveRun || !this.#return(reason)) super.failRemotely(reason, mayHaveRun, cause)
   }

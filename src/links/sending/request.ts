@@ -99,7 +99,7 @@ export class Request extends Outgoing {
   /** Whether `request()` has returned, so that its caller is no longer on the stack. */
   hasReturned = false
   parts: PartSink | undefined
-  readonly #context: LinkContext
+  protected readonly context: LinkContext
   readonly #pending: IdMap<Request>
   readonly #ignoreSignal: (() => void) | undefined
 
@@ -109,7 +109,7 @@ export class Request extends Outgoing {
     this.id = id
     this.call = call
     this.startedAt = context.environment.now()
-    this.#context = context
+    this.context = context
     this.#pending = pending
     pending.set(id, this)
     const { signal } = call
@@ -153,7 +153,7 @@ export class Request extends Outgoing {
 
   respond(frame: Frame): void {
     if (!this.settle(false)) return
-    const { counters, environment } = this.#context
+    const { counters, environment } = this.context
     counters.observe('links.request.ms', environment.now() - this.startedAt)
     if (this.parts === undefined) this.call.resolve(replyOf(this.call.member, frame))
     else this.parts.onResponse(frame)
@@ -164,7 +164,7 @@ export class Request extends Outgoing {
     if (reason === 'timeout') this.onMissed()
     if (!this.settle(true)) return
     const { member } = this.call
-    const isUnknown = reason === 'not-alive' && this.#context.environment.member(member) === undefined
+    const isUnknown = reason === 'not-alive' && this.context.environment.member(member) === undefined
     const detail = isUnknown ? `no member is named ${JSON.stringify(member)}` : cause
     this.#rejectFor(reason, this.carrier !== undefined, detail)
   }
@@ -189,7 +189,7 @@ export class Request extends Outgoing {
   }
 
   protected onMissed(): void {
-    const now = this.#context.environment.now()
+    const now = this.context.environment.now()
     this.queue?.lateRequests.onMissed(this, this.sentAt ?? now, now)
   }
 
@@ -200,7 +200,7 @@ export class Request extends Outgoing {
   protected reject(error: RequestFailed): void {
     // Until a stream has started, the keeper may try again, and counts only the failure of its whole call.
     if (this.call.keeper === undefined || this.parts?.hasStarted)
-      this.#context.counters.add(`links.requests.failed{reason=${error.reason}}`)
+      this.context.counters.add(`links.requests.failed{reason=${error.reason}}`)
     if (this.parts !== undefined) this.parts.onFailed(error)
     else if (this.hasReturned) this.call.resolve(throwAtCaller(error))
     else this.call.reject(error)

@@ -93,7 +93,7 @@ test('a failing worker gets the waiting jobs once it is the only one', async (t)
   assert.equal(broken.calls, 26)
 })
 
-test('while long jobs hold the others, a failing worker gets a job every 10 s, and all places after a success', async (t) => {
+test('while long jobs hold the others, a failing worker gets a job every 10 s, and all places once such a job keeps running', async (t) => {
   const { sim, a, healthy, broken, send, sendBatch, failure } = await outage(t)
   await send(UNTIL_AVOIDED)
   healthy.handler = never
@@ -101,11 +101,29 @@ test('while long jobs hold the others, a failing worker gets a job every 10 s, a
   assert.match((await failure(a.requestAny('job'))).message, /\(full\): worker "n3" keeps failing/)
   await sim.advance('20s')
   assert.equal(broken.calls, 6 + 2)
-  broken.handler = () => sleep(4_000)
-  await sim.advance('7s')
+  broken.handler = never
+  await sim.advance('6s')
   assert.equal(broken.calls, 8 + 1)
-  await sim.advance('4s')
-  assert.equal(broken.calls, 9 + 4)
+  await sim.advance('2s')
+  assert.equal(broken.calls, 8 + 4)
+})
+
+test('a burst of long jobs after an outage uses all places of the recovered worker in time', async (t) => {
+  const { sim, a, healthy, broken, send } = await outage(t)
+  await send(UNTIL_AVOIDED + 6)
+  healthy.handler = broken.handler = () => sleep(20_000)
+  await sim.advance('30s')
+  await sim.settled(Promise.all(times(8, () => a.requestAny('job', '', { timeout: 25_000 }))))
+})
+
+test('a job gets an avoided worker before its maxWait ends, if long jobs hold the others', async (t) => {
+  const { sim, a, healthy, broken, send, sendBatch } = await outage(t)
+  await send(UNTIL_AVOIDED)
+  healthy.handler = never
+  broken.handler = () => 'ok'
+  void sendBatch(4)
+  await sim.advance(100)
+  assert.equal((await sim.settled(a.requestAny('job', '', { ...LONG, maxWait: 2_000 }))).from, 'n3')
 })
 
 test('a recovered worker fills its places before its first long job ends, also with a short maxWait', async (t) => {

@@ -11,8 +11,8 @@ function scene() {
     updateWaiting() {},
     warnOfFailures() {},
   }))
-  const fail = (index: number, count: number) => {
-    for (let i = 0; i < count; i++) rule.onThrew(workers[index], 'down', false)
+  const fail = (index: number, count: number, elapsedMs = 0) => {
+    for (let i = 0; i < count; i++) rule.onThrew(workers[index], 'down', false, elapsedMs)
   }
   const standStill = (ticks: number) => {
     rule.onWaiting()
@@ -54,4 +54,51 @@ test("the end of one worker's outage does not excuse another", () => {
     workers.map((worker) => rule.avoids(worker)),
     [true, false, false],
   )
+})
+
+test('a job that runs for 1 s, and twice as long as any failure of the series, shows a recovery', () => {
+  for (const [longestMs, ticks] of [
+    [0, 3],
+    [2_000, 9],
+  ]) {
+    const { rule, workers, fail, standStill } = scene()
+    const [worker] = workers
+    fail(0, 1, 60_000)
+    rule.onSucceeded(worker)
+    fail(0, 1, longestMs)
+    fail(0, 30)
+    worker.pendingJobs = 1
+    rule.onSent(worker, false)
+    standStill(ticks - 1)
+    assert.equal(rule.avoids(worker), true)
+    standStill(1)
+    assert.equal(rule.avoids(worker), false)
+    fail(0, 1)
+    assert.equal(rule.avoids(worker), true, 'one further failure is enough')
+  }
+})
+
+test('a job from before the last failure, or one that was cancelled, shows no recovery', () => {
+  for (const end of ['another job fails', 'cancelled']) {
+    const { rule, workers, fail, standStill } = scene()
+    workers[0].pendingJobs = 1
+    rule.onSent(workers[0], false)
+    if (end === 'cancelled') workers[0].pendingJobs = 0
+    else fail(0, 1)
+    standStill(10)
+    assert.equal(rule.avoids(workers[0]), true, end)
+  }
+})
+
+test('a failure causes only a short pause while another worker keeps throwing too', () => {
+  for (const [otherFailures, pause] of [
+    [1, 12],
+    [2, 3],
+    [5, 12],
+  ]) {
+    const { workers, fail } = scene()
+    fail(1, otherFailures)
+    fail(0, 1)
+    assert.equal(workers[0].health.jobsToSkip, pause)
+  }
 })
