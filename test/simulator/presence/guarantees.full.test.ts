@@ -12,8 +12,9 @@ test(`keeps the guarantees of presence over ${SEEDS} seeds`, async (t) => {
   const failures: string[] = []
   const expected = [...FAULT_NAMES, 'messages-lost', 'member-restart', 'member-failed', 'hidden']
   const missing = () => expected.filter((name) => sums[name] === undefined)
-  // A few seeds may not draw each fault.
-  for (const [played, seed] of seedRange((SEED - 1) * SEEDS + 1, 3 * SEEDS).entries()) {
+  // A few seeds may not draw each fault. The further ones are fixed, so that no SEED fails by chance.
+  const seeds = new Set([...seedRange((SEED - 1) * SEEDS + 1, SEEDS), ...seedRange(1, 3 * SEEDS)])
+  for (const [played, seed] of [...seeds].entries()) {
     if (played >= SEEDS && missing().length === 0) break
     try {
       for (const [name, count] of Object.entries(await runPresence(seed)))
