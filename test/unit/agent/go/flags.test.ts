@@ -54,6 +54,27 @@ for (const [args, message] of WRONG) {
   })
 }
 
+test('takes none of its flags for a value, and nothing with a hyphen for a key', () => {
+  const specs: Record<string, FlagSpec> = { ...SPECS, key: { kind: 'text', isKey: true, help: '' } }
+  for (const [name, next] of [
+    ['format', '-detailed'],
+    ['format', '--tag=a'],
+    ['key', '-misspelled'],
+  ])
+    assert.throws(
+      () => parseFlags(specs, [`-${name}`, next]),
+      new FlagError(`flag needs an argument: -${name}`),
+    )
+  assert.equal(parseFlags(specs, ['-num', '-5']).int('num', 0), -5)
+  assert.equal(parseFlags(specs, ['-key', 'a2V5']).text('key'), 'a2V5')
+})
+
+test('reads flags after arguments for a command that allows them', () => {
+  const flags = parseFlags(SPECS, ['rotate', '-format=json', 'a2V5'], { hasTrailingFlags: true })
+  assert.equal(flags.text('format'), 'json')
+  assert.deepEqual(flags.args, ['rotate', 'a2V5'])
+})
+
 const DURATIONS: [string, bigint][] = [
   ['0', 0n],
   ['+0', 0n],

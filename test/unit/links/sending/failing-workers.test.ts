@@ -102,3 +102,19 @@ test('a failure causes only a short pause while another worker keeps throwing to
     assert.equal(workers[0].health.jobsToSkip, pause)
   }
 })
+
+test('a worker that has succeeded since its warning causes another one in its next outage', (t) => {
+  const { rule, workers, fail, standStill } = scene()
+  const [worker] = workers
+  const warn = t.mock.method(worker, 'warnOfFailures')
+  worker.pendingJobs = 1
+  rule.onSent(worker, false)
+  standStill(3)
+  rule.onSucceeded(worker)
+  fail(0, 30)
+  assert.equal(warn.mock.callCount(), 1)
+})
+
+test('the first pause of a worker is short', () => {
+  assert.equal(scene().workers[0].health.jobsToSkip, 3)
+})
