@@ -27,6 +27,17 @@ test('finds the gaps of tests, and does not count a test that always fails', asy
   assert.match(broken.join(), /always fails/)
 })
 
+test('judges a mutant by itself if another one skips its code or fails the test together with it', async () => {
+  const source = fixture('overlaps')
+  const overlaps = mutantsOf(source, readSource(source))
+  const tests = [{ file: fixture('overlap-tests'), sources: [source] }]
+  const { fates } = await runMutants(overlaps, tests, new AbortController().signal)
+  assert.deepEqual(
+    overlaps.map(({ line }, index) => `${line} ${fates[index]}`),
+    ['5 survived', '6 survived', '11 survived', '12 survived', '12 caught'],
+  )
+})
+
 test('stops at the time limit, and reports what it has not tried', async () => {
   const files = [fixture('endless-test'), fixture('weak-tests')]
   const tests = files.map((file) => ({ file, sources }))

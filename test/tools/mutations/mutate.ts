@@ -1,4 +1,4 @@
-/** Switches on one mutant at a time, and finds those with which no test fails. */
+/** Switches mutants on, and finds those with which no test fails. */
 import { instrument, type Mutant } from './mutants.ts'
 import type { TestFile } from './nearest-tests.ts'
 import { type Attempt, attemptsOf, type Progress } from './progress.ts'
@@ -26,6 +26,14 @@ interface Baseline {
   affected: Set<number>
 }
 
+/** One mutant in the test file that runs. */
+interface Trial {
+  mutant: number
+  /** `source:line`. */
+  line: string
+  attempt: Attempt
+}
+
 /** A test is taken to loop when it needs this much more than without a mutant. */
 const TIMEOUT_FACTOR = 5
 const TIMEOUT_MARGIN_MS = 1_000
@@ -50,41 +58,68 @@ async function runBaseline(thread: TestThread, file: string, broken: string[]): 
   return baselines.sort((a, b) => a.ms - b.ms)
 }
 
+function limitMsOf({ ms }: Baseline): number {
+  return ms * TIMEOUT_FACTOR + TIMEOUT_MARGIN_MS
+}
+
 /** Resolves to undefined if the test passes with the mutant. */
-async function tryMutant(
-  thread: TestThread,
-  { test, ms }: Baseline,
-  mutant: number,
-): Promise<Attempt['caught']> {
-  const limitMs = ms * TIMEOUT_FACTOR + TIMEOUT_MARGIN_MS
-  const first = (await thread.run(test, mutant, limitMs)).failure
+async function tryMutant(thread: TestThread, baseline: Baseline, mutant: number): Promise<Attempt['caught']> {
+  const { test } = baseline
+  const first = (await thread.run(test, [mutant], limitMsOf(baseline))).failure
   if (first === undefined) return undefined
   if (first !== TIMEOUT && (await thread.run(test)).failure === undefined) return 'caught'
   // The test was slow, or now fails without the mutant too: an earlier run may have left state behind.
   await thread.stop()
-  const { failure } = await thread.run(test, mutant, limitMs * CONFIRMATION_FACTOR)
+  const { failure } = await thread.run(test, [mutant], limitMsOf(baseline) * CONFIRMATION_FACTOR)
   await thread.stop()
   if (failure === undefined) return undefined
   return failure === TIMEOUT ? 'caught by a timeout' : 'caught'
 }
 
-/** Continues the attempts, which are given by the indexes of their mutants. */
+/**
+ * Runs the test with all these mutants at once, since each survivor would otherwise repeat every slow test.
+ * A group that fails is split, so only a mutant that fails the test alone is caught. A mutant that changes
+ * no value because another one skips its code gets no result.
+ */
+async function tryGroup(thread: TestThread, baseline: Baseline, group: readonly Trial[]): Promise<void> {
+  const { test } = baseline
+  if (group.length === 1) {
+    const [{ mutant, attempt }] = group
+    const caught = await tryMutant(thread, baseline, mutant)
+    if (caught === undefined) attempt.survivedTests.push(test.index)
+    else attempt.caught = caught
+    return
+  }
+  const mutants = group.map(({ mutant }) => mutant)
+  const { affected = [] } = await thread.run(test, mutants, limitMsOf(baseline))
+  const survivors = group.filter(({ mutant }) => affected.includes(mutant))
+  for (const { attempt } of survivors) attempt.survivedTests.push(test.index)
+  if (survivors.length > 0) return
+  // Neighbours are separated first, since two guards that back each other up fail only together.
+  for (const parity of [0, 1]) {
+    const half = group.filter((_, index) => index % 2 === parity)
+    await tryGroup(thread, baseline, half)
+  }
+}
+
+/** Two mutants of one line often undo each other. */
+function onePerLine(trials: readonly Trial[]): Trial[] {
+  return [...new Map(trials.map((trial) => [trial.line, trial])).values()]
+}
+
 async function runFile(
   thread: TestThread,
   file: string,
-  attempts: ReadonlyMap<number, Attempt>,
+  trials: readonly Trial[],
   broken: string[],
 ): Promise<void> {
-  for (const baseline of await runBaseline(thread, file, broken))
-    for (const [mutant, attempt] of attempts) {
-      // An unaffected test takes the same path with this mutant as without it.
-      if (!baseline.affected.has(mutant)) continue
-      if (attempt.caught || attempt.survivedTests.includes(baseline.test.index)) continue
-      const caught = await tryMutant(thread, baseline, mutant)
-      if (caught === undefined) attempt.survivedTests.push(baseline.test.index)
-      else attempt.caught = caught
-    }
-  for (const attempt of attempts.values()) attempt.isComplete = true
+  for (const baseline of await runBaseline(thread, file, broken)) {
+    // An unaffected test takes the same path with this mutant as without it.
+    const isOpen = ({ mutant, attempt }: Trial): boolean =>
+      baseline.affected.has(mutant) && !attempt.caught && !attempt.survivedTests.includes(baseline.test.index)
+    while (trials.some(isOpen)) await tryGroup(thread, baseline, onePerLine(trials.filter(isOpen)))
+  }
+  for (const { attempt } of trials) attempt.isComplete = true
 }
 
 /** `attempts` are those of this mutant, in the order of `tests`. */
@@ -116,11 +151,15 @@ export async function runMutants(
   try {
     for (const [index, { file, sources }] of tests.entries()) {
       const fates = currentFates()
-      const open = [...attempts[index].entries()].filter(
-        ([mutant, { isComplete }]) => !isComplete && !isCaught(fates[mutant]),
-      )
-      if (!open.some(([mutant]) => sources.includes(mutants[mutant].source))) continue
-      await runFile(thread, file, new Map(open), broken).catch((error: unknown) => {
+      const trials = mutants
+        .map(({ source, line }, mutant) => ({
+          mutant,
+          line: `${source}:${line}`,
+          attempt: attempts[index][mutant],
+        }))
+        .filter(({ mutant, attempt }) => !attempt.isComplete && !isCaught(fates[mutant]))
+      if (!trials.some(({ mutant }) => sources.includes(mutants[mutant].source))) continue
+      await runFile(thread, file, trials, broken).catch((error: unknown) => {
         if (!signal.aborted) throw error
         unfinished.push(file)
       })

@@ -22,8 +22,8 @@ const PROGRESS_FILE = join(cacheDirectory('mutants'), `${encodeURIComponent(chec
 
 const usage = new Usage(`Usage: npm run mutate -- [FLAGS] [PART...]
 
-Plants one small bug at a time in the changed lines of src/ and workers/, and runs the nearest unit and
-simulator tests. Parts select the source files whose paths contain one.
+Plants small bugs in the changed lines of src/ and workers/, and runs the nearest unit and simulator
+tests. Parts select the source files whose paths contain one.
 
   --since COMMIT  mutates what differs from this commit, also if it is uncommitted (default: HEAD)
   --seconds N     stops after this time. Mutants with remaining tests are then undecided (default: 120)

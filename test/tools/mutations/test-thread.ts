@@ -21,13 +21,14 @@ export interface TestId {
 export interface Request {
   file: string
   index?: number
-  mutant?: number | undefined
+  /** The mutants that are switched on. */
+  mutants?: readonly number[]
 }
 
 export interface Outcome {
   /** The tests of a loaded file. */
   names?: string[]
-  /** The mutants that would have changed a result in a test that ran without one. */
+  /** The mutants that have changed a result in a test that passed, or would have if they were switched on. */
   affected?: number[]
   failure?: string
 }
@@ -70,12 +71,16 @@ export class TestThread {
    * Runs one test. It fails after `limitMs` of computing or of waiting. Neither is wall time, so a
    * busy machine does not change the result.
    */
-  async run(test: TestId, mutant?: number, limitMs = DEFAULT_LIMIT_MS): Promise<TimedOutcome> {
+  async run(
+    test: TestId,
+    mutants: readonly number[] = [],
+    limitMs = DEFAULT_LIMIT_MS,
+  ): Promise<TimedOutcome> {
     if (this.#loadedFile !== test.file) {
       const { failure } = await this.load(test.file)
       if (failure !== undefined) throw new Error(`cannot load ${test.file}: ${failure}`)
     }
-    return this.#request({ ...test, mutant }, limitMs)
+    return this.#request({ ...test, mutants }, limitMs)
   }
 
   async #request(request: Request, limitMs: number): Promise<TimedOutcome> {

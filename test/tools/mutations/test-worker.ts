@@ -12,13 +12,13 @@ const { replacement, mutantCount, switchName }: Setup = workerData
 const port = parentPort as MessagePort
 const urlOf = (source: string): string => pathToFileURL(modulePath(source)).href
 
-let active: number | undefined
-/** Indexed by mutant: a Set would dominate the time of hot paths. */
+/** Both are indexed by mutant: a Set would dominate the time of hot paths. */
+const isActive = new Uint8Array(mutantCount)
 const isAffected = new Uint8Array(mutantCount)
 Reflect.set(globalThis, switchName, (mutant: number, right: unknown, wrong: unknown): unknown => {
   if (Object.is(right, wrong)) return right
   isAffected[mutant] = 1
-  return mutant === active ? wrong : right
+  return isActive[mutant] ? wrong : right
 })
 
 function* affected(): Generator<number> {
@@ -42,8 +42,9 @@ let fail: (error: unknown) => void = () => {}
 process.on('uncaughtException', (error) => fail(error))
 process.on('beforeExit', () => fail('the test waits for a promise that never settles'))
 
-async function run({ file, index, mutant }: Request): Promise<Outcome> {
-  active = mutant
+async function run({ file, index, mutants = [] }: Request): Promise<Outcome> {
+  isActive.fill(0)
+  for (const mutant of mutants) isActive[mutant] = 1
   isAffected.fill(0)
   try {
     const tests = await testsOf(file)
@@ -55,7 +56,7 @@ async function run({ file, index, mutant }: Request): Promise<Outcome> {
         .finally(() => setImmediate())
         .then(resolve, reject)
     })
-    return { affected: mutant === undefined ? [...affected()] : [] }
+    return { affected: [...affected()] }
   } catch (error) {
     return { failure: String(error) }
   }
