@@ -119,3 +119,12 @@ test('the warm-up of a link to a blocked member does not hold a drain', async (t
   // The blocked member does not confirm the drain either, which takes 5 s.
   assert.ok((await stop()) < 5_000 + IDLE_DRAIN_MS)
 })
+
+test('a leave waits for a call that is being repeated', async (t) => {
+  const { sim, caller, worker } = await scene(t)
+  const call = outcomeOf(caller.requestOwner('key', 'late', '', { name: 'n2' }))
+  await sim.advance('90ms')
+  worker.subscribe('late', () => sleep(2_500))
+  await sim.settled(caller.leave().then(() => caller.shutdown()))
+  assert.equal(await call, 'answered')
+})

@@ -241,3 +241,7 @@ test('runs changes one after the other', async () => {
   await Promise.all([keys.rotate(NEW), keys.install(OLD)])
   assert.deepEqual(members.asked, ['install', 'use', 'list', 'remove', 'list', 'install'])
 })
+
+test('a result has no list of members that accept plaintext if there are none', async () => {
+  assert.equal('acceptingPlaintext' in (await new Members('a', 'b').keys.list()), false)
+})

@@ -63,3 +63,23 @@ test('the next backlog keeps the kind of the jobs, but not the durations of an o
   next.onMissed(MISSED_AT + 20_000)
   assert.equal(neededMs(next, { afterMs: 25_000 }), 2_000)
 })
+
+test('jobs that are always cut off count as long ones, and need most of their time', () => {
+  const shedding = afterJobs()
+  for (let i = 0; i < 3; i++) shedding.onJobCut(JOB)
+  assert.equal(neededMs(shedding), 4_250)
+})
+
+test('a job that was cut off by a timeout that the long ones would miss leaves the estimate as it was', () => {
+  const shedding = afterJobs(3_000, 3_000)
+  shedding.onJobCut({ arrivedAt: 50_000, deadline: 51_000 })
+  assert.equal(neededMs(shedding), 3_000)
+})
+
+test('a response that will leave late needs that much more time', () => {
+  const shedding = afterJobs(100)
+  const arrivedAt = MISSED_AT - 4_000
+  const request = { arrivedAt, deadline: arrivedAt + 5_000 }
+  assert.equal(shedding.isRisky(request, MISSED_AT), false)
+  assert.equal(shedding.isRisky(request, MISSED_AT, 900), true)
+})

@@ -1,8 +1,9 @@
 /** The queues of a link at their exact limits, and the record of what they have lost. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Batch, LinkOutbox, type Outgoing } from '../../../../src/links/connection/outbox.ts'
+import { Batch, LinkOutbox, Outgoing } from '../../../../src/links/connection/outbox.ts'
 import {
+  encodeFrame,
   FRAME,
   FRAME_COST_BYTES,
   numberOf,
@@ -273,4 +274,17 @@ test('grants an offered queue once, also beside a grant that has yet to be sent'
     batch.pieces.map((piece) => numberOf(Buffer.from(piece))),
     [5_000],
   )
+})
+
+test('a write frees the memory of a part above 16 KiB, but not that of a message', () => {
+  for (const [type, cost, isFreed] of [
+    [FRAME.part, 16 * KiB + 1, true],
+    [FRAME.part, 16 * KiB, false],
+    [FRAME.message, 16 * KiB + 1, false],
+  ] as const) {
+    const item = new Outgoing(encodeFrame(type, 1, '', new Uint8Array(cost - FRAME_COST_BYTES)), 't')
+    const batch = new Batch(MiB)
+    queued(item).outbox.take(batch, () => undefined)
+    assert.equal(batch.finishedLarge.includes(item), isFreed)
+  }
 })

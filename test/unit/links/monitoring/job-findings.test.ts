@@ -38,3 +38,12 @@ test('names no limit for a hung handler without concurrency', () => {
   const places = { taken: 3, hung: 2, limit: Number.POSITIVE_INFINITY, hasHadJobs: true }
   assert.match(findingsOf({ topic: 't', places }, 0)[0].text, /^2 place/)
 })
+
+test('names the waiting jobs behind hung handlers, if there are any', () => {
+  const textOf = (queue: TopicJobs) => findingsOf({ topic: 't', queue, hungWorkers: ['w'] }, 0)[0].text
+  assert.match(textOf(IDLE), /^they keep places on w\. Restart/)
+  assert.match(
+    textOf({ ...IDLE, usableWorkers: 1, waitingJobs: 2, oldestWaitMs: 3_000 }),
+    /^they keep places on w; 2 job\(s\) wait, the oldest for 3 s\. Restart/,
+  )
+})

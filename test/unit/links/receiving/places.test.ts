@@ -1,9 +1,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { CALLER_LIMIT } from '../../../../src/links/frames/caller-limits.ts'
+import { FRAME } from '../../../../src/links/frames/protocol.ts'
+import type { Caller } from '../../../../src/links/receiving/call.ts'
 import { Places } from '../../../../src/links/receiving/places.ts'
 import { JOBS, SMALL_BUDGET } from '../jobs.ts'
 import { MiB } from '../scene.ts'
 import { accepted } from '../scripted.ts'
+import { fake } from '../surroundings.ts'
 
 test('a worker confirms each job at once', async () => {
   const { link, hold } = await accepted()
@@ -95,4 +99,27 @@ test('a topic is forgotten after its last job', () => {
   visited.length = 0
   places.tick()
   assert.deepEqual(visited, ['busy'])
+})
+
+test('a caller is told of its limit in each tick, but only while it waits for a free place', () => {
+  for (const [freePlaces, isWaiting, reports] of [
+    [1, true, 3],
+    [0, true, 0],
+    [1, false, 0],
+  ] as const) {
+    const frames: number[] = []
+    const other = fake<Caller>({ send: () => undefined })
+    const limited = fake<Caller>({ send: (type) => void frames.push(type) })
+    const places = new Places({
+      limitOf: () => CALLER_LIMIT.topicCalls,
+      isSubscribed: () => true,
+      roomOf: () => freePlaces,
+      roomFor: () => 0,
+    })
+    places.onWant(other, 't', true)
+    places.onWant(limited, 't', isWaiting)
+    places.tick()
+    places.tick()
+    assert.deepEqual(frames, Array(reports).fill(FRAME.limited))
+  }
 })

@@ -118,3 +118,32 @@ test('a worker that has succeeded since its warning causes another one in its ne
 test('the first pause of a worker is short', () => {
   assert.equal(scene().workers[0].health.jobsToSkip, 3)
 })
+
+test('jobs for healthy workers do not count as progress until one has found a place', () => {
+  const { rule, workers, standStill } = scene()
+  standStill(19)
+  rule.onSent(workers[1], false)
+  standStill(1)
+  assert.equal(rule.admits(workers[0]), true)
+})
+
+test('a job that goes from one worker to the next shortens a pause only once', () => {
+  const { rule, workers } = scene()
+  for (const isRepeated of [false, true, true, false]) rule.onSent(workers[1], isRepeated)
+  assert.equal(rule.admits(workers[0]), false)
+  rule.onSent(workers[1], false)
+  assert.equal(rule.admits(workers[0]), true)
+})
+
+test('an ordinary success or failure does not visit all workers', (t) => {
+  const { rule, workers, fail } = scene()
+  const visit = t.mock.method(workers[2], 'updateWaiting')
+  rule.onSucceeded(workers[1])
+  fail(0, 1)
+  fail(1, 1)
+  assert.equal(visit.mock.callCount(), 0, 'beside an avoided worker')
+  rule.onSucceeded(workers[0])
+  visit.mock.resetCalls()
+  rule.onSucceeded(workers[1])
+  assert.equal(visit.mock.callCount(), 0, 'among healthy workers')
+})

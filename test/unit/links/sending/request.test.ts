@@ -323,3 +323,12 @@ test('serves its own requests without a connection', async () => {
   assert.equal(world.connections.length, 1)
   assert.equal(b.links.describe().length, 1)
 })
+
+test('says that no member has the name only if that is the cause', async () => {
+  const { world, a, b } = await pair()
+  b.subscribe('never', never)
+  const errorOf = async (name: string) => String(await world.outcome(a.request(name, 'never')))
+  assert.match(await errorOf('nobody'), /not-alive.*no member is named "nobody"/)
+  world.list('b', 'failed')
+  assert.doesNotMatch(await errorOf('b'), /no member is named/)
+})

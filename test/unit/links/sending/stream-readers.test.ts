@@ -305,3 +305,53 @@ test('the last memory goes to unread streams only while one has been postponed a
     if (waiting === 'a job') memory.jobs.bytes -= 1
   }
 })
+
+test('a drain waits for the unread parts of a complete stream', async () => {
+  const { open, link, a } = await scene()
+  const { parts } = await open()
+  const [reader] = a.links.sender.streams.open
+  await link.send('response #last')
+  assert.equal(reader.isDone, false)
+  await parts.next()
+  assert.equal(reader.isDone, true)
+})
+
+test('a read that follows an abort at once gets no part of a complete stream', async () => {
+  const { open, link } = await scene()
+  const controller = new AbortController()
+  const { parts } = await open(2, controller.signal)
+  await link.send('response #last')
+  controller.abort(new Error('enough'))
+  await assert.rejects(parts.next(), /enough/)
+})
+
+test('a disposal cancels a running stream, fails later reads, and leaves no rejection unhandled', async () => {
+  const { open, link, run } = await scene()
+  const { parts } = await open()
+  await parts.next()
+  void parts.next()
+  await parts[Symbol.asyncDispose]()
+  await run()
+  assert.equal(link.count('cancel'), 1)
+  await assert.rejects(parts.next(), /it was disposed/)
+})
+
+test('the end of a stream releases the memory that its credit has reserved', async () => {
+  const { open, link, a } = await scene({}, OWN_FEATURES)
+  const { windows } = a.links.sender.streams
+  await open()
+  assert.ok(windows.reservedBytes > 0)
+  await link.send('response #last')
+  assert.equal(windows.reservedBytes, 0)
+})
+
+test('an unread part of text counts with its bytes', async () => {
+  const { open, link, memory } = await scene()
+  const { parts } = await open()
+  await parts.next()
+  for (let i = 0; i < 20; i++) {
+    await link.send('part #last =안녕')
+    assert.equal(memory.parts.bytes, PART_COST_BYTES + 6)
+    assert.equal((await parts.next()).value.text(), '안녕')
+  }
+})

@@ -179,6 +179,12 @@ describe('leave()', () => {
     assert.ok((await timeOf(() => lead('job', () => cluster.leave(), { cluster }))) < 1_000)
   })
 
+  test('does not wait for the job that awaits it after another job has ended', async (t) => {
+    const { cluster, lead, timeOf } = await scene(t)
+    const other = lead('other', () => sleep(100), { cluster })
+    assert.ok((await timeOf(() => lead('job', () => other.then(() => cluster.leave()), { cluster }))) < 1_000)
+  })
+
   test('stops waiting at the shutdown', async (t) => {
     const { sim, cluster, held, lead, timeOf } = await scene(t)
     void lead('job', ignoresSignal, { cluster })

@@ -1,0 +1,112 @@
+/** What a queue concludes from the outcomes of its jobs, and from the limits that workers report. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { CALLER_LIMIT } from '../../../../src/links/frames/caller-limits.ts'
+import type { JobOptions } from '../../../../src/links/sending/sender.ts'
+import { Parts } from '../../../../src/links/sending/stream-readers.ts'
+import { submit } from '../jobs.ts'
+import { Script } from '../scripted.ts'
+
+/** One idle worker, whose topics are known. */
+async function scene() {
+  const script = new Script()
+  const { a, b, run } = script
+  const { sender } = a.links
+  sender.destination('b').watch()
+  await run(1)
+  const { link } = b
+  const add = async (options?: JobOptions) => {
+    const job = submit(script, options)
+    await run()
+    return job
+  }
+  /** Sends a job, to which the worker responds with these frames. */
+  const play = async (frames: string[], options?: JobOptions) => {
+    await link.confirm()
+    await add(options)
+    for (const frame of frames) await link.send(frame)
+  }
+  const failuresInRow = () => sender.jobs.find('t', '')?.workers[0].health.failuresInRow
+  return { ...script, sender, link, add, play, failuresInRow }
+}
+
+const THREW = 'failure threw #last'
+const STREAM = { stream: true }
+
+test('only a handler that throws counts as a failure of its worker', async () => {
+  const { play, failuresInRow } = await scene()
+  await play(['failure dropped #last'])
+  assert.equal(failuresInRow(), 0)
+  await play([THREW])
+  assert.equal(failuresInRow(), 1)
+})
+
+test('the first part of a stream is a success, unless the last failure came after a first part', async () => {
+  const { play, failuresInRow } = await scene()
+  await play([THREW], STREAM)
+  await play(['part #last'], STREAM)
+  assert.equal(failuresInRow(), 0)
+  await play(['part #last', THREW], STREAM)
+  await play(['part #last'], STREAM)
+  assert.equal(failuresInRow(), 1)
+})
+
+test('a stream that its reader ends early is a success', async () => {
+  const { play, failuresInRow, sender } = await scene()
+  await play(['part #last', THREW], STREAM)
+  await play(['part #last'], STREAM)
+  await new Parts([...sender.streams.open].at(-1) ?? assert.fail()).return()
+  assert.equal(failuresInRow(), 0)
+})
+
+test('the end of a stream that was counted at its first part hides no later failures', async () => {
+  const { play, failuresInRow, link } = await scene()
+  await play(['part #last'], STREAM)
+  await play([THREW])
+  await link.send(`response #${link.numbersOf('request')[0]}`)
+  assert.equal(failuresInRow(), 1)
+})
+
+test('a queue with as many waiting jobs as running ones is not idle', async () => {
+  const { add, run, sender } = await scene()
+  for (let i = 0; i < 2; i++) await add()
+  await run(2_000)
+  assert.equal(sender.jobs.waitingJobs, 1)
+})
+
+test("the error of a waiting job names its worker's limit for 1.5 s after the last report", async () => {
+  for (const [maxWait, cause] of [
+    [1_400, /is below its concurrency, but runs at most 1,024 calls/],
+    [1_600, /all workers were busy/],
+  ] as const) {
+    const { add, link, run } = await scene()
+    await add()
+    const job = await add({ maxWait })
+    await link.send(`limited t #${CALLER_LIMIT.topicCalls}`)
+    await run(2_000)
+    assert.match(job.state, cause)
+  }
+})
+
+test('a job fails on arrival if the jobs before it would use up its time', async () => {
+  const { add, link, run } = await scene()
+  for (let i = 0; i < 60; i++) await add({ timeout: 100_000 })
+  for (let i = 0; i < 40; i++) await run(100).then(() => link.send('response #last', 'places t #1'))
+  assert.match((await add({ timeout: 1_000 })).state, /all workers were busy/)
+  assert.equal((await add({ timeout: 4_000 })).state, 'pending')
+})
+
+test('a topic has no missing worker while a link is opening', async () => {
+  const script = new Script()
+  script.b.answer = 'silence'
+  submit(script)
+  await script.run(1)
+  assert.equal(script.a.links.sender.jobs.describe().get('t')?.isConnecting, true)
+})
+
+test('the description of an idle queue has the workers of this moment', async () => {
+  const { play, link, sender } = await scene()
+  await play([THREW])
+  await link.send('unsubscribe t')
+  assert.equal(sender.jobs.describe().get('t')?.usableWorkers, 0)
+})
