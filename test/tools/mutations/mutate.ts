@@ -39,6 +39,8 @@ const TIMEOUT_FACTOR = 5
 const TIMEOUT_MARGIN_MS = 1_000
 /** A timeout counts only if it repeats in a new thread, with so many times the limit. */
 const CONFIRMATION_FACTOR = 3
+/** A quicker test tries each mutant alone, since one mutant of a group can undo another. */
+const MIN_GROUPED_TEST_MS = 50
 
 export function isCaught(fate: Fate): boolean {
   return fate === 'caught' || fate === 'caught by a timeout'
@@ -102,8 +104,9 @@ async function tryGroup(thread: TestThread, baseline: Baseline, group: readonly 
   }
 }
 
-/** Two mutants of one line often undo each other. */
-function onePerLine(trials: readonly Trial[]): Trial[] {
+/** A group has one mutant of each line, since two of the same line often undo each other. */
+function nextGroup({ ms }: Baseline, trials: readonly Trial[]): Trial[] {
+  if (ms < MIN_GROUPED_TEST_MS) return trials.slice(0, 1)
   return [...new Map(trials.map((trial) => [trial.line, trial])).values()]
 }
 
@@ -117,7 +120,7 @@ async function runFile(
     // An unaffected test takes the same path with this mutant as without it.
     const isOpen = ({ mutant, attempt }: Trial): boolean =>
       baseline.affected.has(mutant) && !attempt.caught && !attempt.survivedTests.includes(baseline.test.index)
-    while (trials.some(isOpen)) await tryGroup(thread, baseline, onePerLine(trials.filter(isOpen)))
+    while (trials.some(isOpen)) await tryGroup(thread, baseline, nextGroup(baseline, trials.filter(isOpen)))
   }
   for (const { attempt } of trials) attempt.isComplete = true
 }
