@@ -145,6 +145,17 @@ for (const [file, code] of [
     assert.deepEqual((await parts.next()).value.json(), { calls: 2, message })
   })
 
+test('names a missing export if the caller wants a stream', async (t) => {
+  const [one, two] = await localPair(t)
+  const path = join(folderOf(t), 'common.cjs')
+  writeFileSync(path, 'module.exports = () => "the default"')
+  two.handle('message', 'missing', { module: path, export: 'missing' })
+  await assert.rejects(
+    one.request('two', 'missing', '', { ...PATIENT, stream: true }),
+    /has no function missing/,
+  )
+})
+
 test('rejects an invalid topic and a second handler of a topic', async (t) => {
   const [one] = await localPair(t)
   assert.throws(() => one.handle('message', '', { module }), InvalidArgument)
