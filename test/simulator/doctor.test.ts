@@ -191,6 +191,12 @@ describe('hints at seeds that cannot be joined', () => {
     assert.doesNotMatch(`${await hints(sim, newcomer)}`, /cannot join/)
   })
 
+  test('also if a function has returned them', async (t) => {
+    const sim = await start(t, { nodes: 2, options: { seeds: [() => [NOBODY]] } })
+    await sim.advance('2m')
+    assert.deepEqual(await hints(sim, sim.nodes[0]), [`ok cannot join ${NOBODY}`])
+  })
+
   test('with at most five names', async (t) => {
     const seeds = [90, 91, 92, 93, 94, 95].map((host) => `127.0.0.${host}:7946`)
     const sim = await start(t, { nodes: 2, options: { seeds } })

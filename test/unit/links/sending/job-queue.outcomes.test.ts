@@ -131,3 +131,40 @@ test('a job that times out while none waits says nothing of later ones', async (
   await link.send('places t #1')
   assert.equal(link.take('request'), 'request t')
 })
+
+/** The first of two workers is avoided, and a job waits because the second has not confirmed its last one. */
+async function avoiding() {
+  const script = new Script()
+  const { a, b, member, run } = script
+  const other = member('c')
+  for (const name of ['b', 'c']) a.links.sender.destination(name).watch()
+  await run(1)
+  const [avoided, healthy] = [b.link, other.link]
+  const add = async () => {
+    submit(script, { timeout: 100_000 })
+    await run()
+  }
+  // The healthy worker gets one of these jobs.
+  for (let i = 0; i < 6; i++) {
+    await add()
+    if (avoided.take('request') !== '') await avoided.send(THREW).then(() => avoided.confirm())
+  }
+  await add()
+  assert.equal(a.links.sender.jobs.waitingJobs, 1)
+  assert.deepEqual(a.links.sender.jobs.describe().get('t')?.avoidedWorkers, ['b'])
+  const timeUntilTried = () => script.timeUntil(() => avoided.count('want') > 0)
+  return { ...script, healthy, add, timeUntilTried }
+}
+
+test('an avoided worker is asked in the 20th tick after a job has begun to wait', async () => {
+  const { timeUntilTried } = await avoiding()
+  assert.equal(Math.ceil((await timeUntilTried()) / 500), 20)
+})
+
+test('a job that finds a place postpones the next job of an avoided worker', async () => {
+  const { healthy, add, run, timeUntilTried } = await avoiding()
+  await add()
+  await run(5_000)
+  await healthy.send('places t #1')
+  assert.equal(Math.ceil((await timeUntilTried()) / 500), 20)
+})
