@@ -5,6 +5,7 @@ import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import type { Cluster, ClusterOptions, UserEvent } from 'folkmoot'
 import { type SimulationOptions, simulate } from 'folkmoot/simulator'
+import { INTERNALS } from '../../../../src/cluster/internals.ts'
 import { textOf } from '../../../support/text.ts'
 
 const SEEDS = ['pool.example.org']
@@ -43,6 +44,22 @@ test('joins all members with the same list, whichever starts first', async (t) =
   await start(4)
   await sim.until(() => sim.isOneView && sim.nodes.every(({ cluster }) => cluster.connection === 'joined'))
   assert.equal(first.cluster.memberCount, 5)
+})
+
+test('reports an address of a seed as missing only until a join reaches it', async (t) => {
+  const { sim, start } = await pool(t, 2)
+  await sim.until(() => sim.isOneView)
+  const [first, paused] = sim.nodes
+  const { address, port } = paused.cluster.localMember()
+  paused.pause()
+  await sim.until(() => first.cluster.connection === 'isolated')
+  const [{ cluster }] = await start(1)
+  const missing = () => sim.settled(cluster[INTERNALS].missingSeeds?.() ?? assert.fail())
+  await sim.advance('1m')
+  assert.deepEqual(await missing(), [{ seed: SEEDS[0], address: `${address}:${port}` }])
+  paused.resume()
+  await sim.settled(cluster.join([`${address}:${port}`]))
+  assert.deepEqual(await missing(), [])
 })
 
 test('replays missed events, but none from before the first join', async (t) => {
