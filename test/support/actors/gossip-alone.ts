@@ -1,10 +1,11 @@
 /** A gossip actor in virtual time, without the other actors. All that it sends is recorded. */
 
+import { CrashMemory, newCrashMemory } from '../../../src/gossip/crash-memory.ts'
 import { Gossip } from '../../../src/gossip/gossip.ts'
 import type { Reply } from '../../../src/mail/actor.ts'
 import type { GossipCommand, RestoredState } from '../../../src/mail/commands.ts'
 import { EVENT, EventReader, STATUS } from '../../../src/mail/event-records.ts'
-import type { CheckResult, FromRelay, ToDetector, ToDispatch } from '../../../src/mail/mail.ts'
+import type { CheckResult, FromRelay, ToDetector, ToDispatch, Watcher } from '../../../src/mail/mail.ts'
 import { addMessage, addSource, eachOutgoing, readPeerUpdates } from '../../../src/mail/message-batches.ts'
 import type { Vetoes } from '../../../src/options/admission.ts'
 import { type ClusterOptions, validateOptions } from '../../../src/options/options.ts'
@@ -115,6 +116,8 @@ export class LoneGossip {
   readonly lookups: { lookup: number; host: string }[] = []
   /** The advertised address, at each time that it was resolved again. */
   readonly advertised: string[] = []
+  readonly watcherLists: (readonly Watcher[])[] = []
+  readonly memory = new CrashMemory(newCrashMemory())
   readonly gossip: Gossip
   now = 0
   /** Time that has passed only on the wall clock. */
@@ -148,6 +151,8 @@ export class LoneGossip {
       reply: (id, outcome) => this.replies.set(id, outcome),
       log: (_, message) => this.logged.push(message),
       vetoes: () => vetoes,
+      watchers: (_, wanted) => this.watcherLists.push(wanted),
+      memory: this.memory,
     })
     const self = { name: 'self', ip: '127.0.0.1', port: 7946, bindPort: 7946 }
     this.gossip.receive({ type: 'begin', self, ...(restored && { restored }) }, 0)

@@ -8,6 +8,7 @@ import { WatchedStreams } from '../../../../src/gossip/streams/watched-streams.t
 import { MemberTable } from '../../../../src/gossip/table/member-table.ts'
 import { isActive, NODE_STATE } from '../../../../src/gossip/table/protocol-rules.ts'
 import { SeededRandom } from '../../../../src/util/random.ts'
+import { StreamReader } from '../../../../src/wire/framing/stream-reader.ts'
 import { writeStream } from '../../../../src/wire/framing/stream-writer.ts'
 import { writePing } from '../../../../src/wire/messages/pings.ts'
 import {
@@ -96,6 +97,22 @@ test('does not treat a closed stream as a process exit if the member has announc
   askToBeWatched(lone, 2, 'peer', '10.0.0.1')
   lone.gossip.receive({ type: 'stream-closed', stream: 2, error: '' }, lone.now)
   assert.equal(checks(), 1)
+})
+
+test('encrypts the ping that opens a watch connection with the new primary key', () => {
+  const [oldKey, newKey] = [1, 2].map((byte) => new Uint8Array(16).fill(byte))
+  const lone = new LoneGossip({ encryptionKeys: [oldKey] })
+  lone.receive(alive({ incarnation: 1, name: 'peer' }))
+  lone.advance(1_000)
+  lone.gossip.receive({ type: 'keyring', version: 1, keys: [newKey, oldKey] }, lone.now)
+  lone.advance(1_000)
+  const [{ opener }] = lone.watcherLists.at(-1) ?? []
+  const framing = new LoneGossip({ encryptionKeys: [newKey] }).gossip.context.framing
+  const reader = new StreamReader(framing, 'opener')
+  reader.push(opener)
+  let step = reader.step()
+  while (step.kind === 'working') step = reader.step()
+  assert.equal(step.kind, 'ping')
 })
 
 test('keeps these streams in a storm of joins', () => {
