@@ -53,7 +53,8 @@ export class FakeDns {
     const bound = server.address()
     const actualPort = bound !== null && typeof bound === 'object' ? bound.port : 0
     const socket = createSocket('udp4', (question, { address, port: from }) => {
-      if (dns.behavior !== 'silent') socket.send(dns.#answer(question, 'udp'), from, address)
+      if (dns.behavior === 'silent' || !isQuery(question)) return
+      socket.send(dns.#answer(question, 'udp'), from, address)
     })
     socket.bind(actualPort, ip)
     await once(socket, 'listening')
@@ -89,6 +90,14 @@ export class FakeDns {
       ...data.map((bytes) => record(type, bytes)),
     ])
   }
+}
+
+/**
+ * Whether the header announces one question and no answer. The member of another test can still
+ * probe the port that the server got.
+ */
+function isQuery(packet: Buffer): boolean {
+  return packet.length > 12 && packet.readUInt16BE(4) === 1 && packet.readUInt16BE(6) === 0
 }
 
 function readName(bytes: Buffer, start: number): { name: string; end: number } {

@@ -7,6 +7,7 @@ import { connect } from 'node:net'
 import type { TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { eventually } from './eventually.ts'
+import { freshIp } from './networks/addresses.ts'
 import { fromHex, inputVectors } from './vectors.ts'
 
 export interface Endpoint {
@@ -14,10 +15,13 @@ export interface Endpoint {
   port: number
 }
 
+/** On 127.0.0.1, a listener can get a port that the member of another test still probes. */
+const LISTENER_IP = freshIp()
+
 /** A UDP socket that keeps all packets that it receives. */
 export async function listener(t: TestContext) {
   const socket = createSocket('udp4')
-  await new Promise<void>((resolve) => socket.bind(0, '127.0.0.1', resolve))
+  await new Promise<void>((resolve) => socket.bind(0, LISTENER_IP, resolve))
   t.after(() => socket.close())
   const received: Buffer[] = []
   socket.on('message', (bytes) => received.push(bytes))

@@ -46,7 +46,7 @@ const sum = (values: readonly number[]) => values.reduce((all, value) => all + v
 describe('telemetry', { concurrency: 2 }, () => {
   test('sends the same metrics to statsd and to statsite', async (t) => {
     const udp = createSocket('udp4')
-    udp.bind(0, '127.0.0.1')
+    udp.bind(0, freshIp())
     await once(udp, 'listening')
     t.after(() => udp.close())
     const byUdp: string[] = []
@@ -64,7 +64,7 @@ describe('telemetry', { concurrency: 2 }, () => {
     t.after(() => tcp.close())
     const portOf = (address: string | AddressInfo | null) => (typeof address === 'object' ? address?.port : 0)
     const settings = {
-      statsd_addr: `127.0.0.1:${udp.address().port}`,
+      statsd_addr: `${udp.address().address}:${udp.address().port}`,
       statsite_addr: `localhost:${portOf(tcp.address())}`,
       event_handlers: ['user=sleep 0.3; exit 0'],
     }

@@ -49,7 +49,7 @@ function ping(t: TestContext, port: number): () => boolean {
   const socket = createSocket('udp4').bind(0, '127.0.0.1')
   t.after(() => void socket.close())
   let isAnswered = false
-  socket.on('message', () => (isAnswered = true))
+  socket.on('message', (_, from) => (isAnswered ||= from.port === port))
   const message = { seqNo: 1, node: utf8('one'), sourceAddress: null, sourcePort: 0, sourceNode: utf8('') }
   socket.send(writePing(message), port, '127.0.0.1')
   return () => isAnswered

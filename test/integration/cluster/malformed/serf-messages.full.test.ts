@@ -71,7 +71,7 @@ async function startFixture(t: TestContext): Promise<Fixture> {
     },
     ask: (words) =>
       queryMessage({
-        address: Uint8Array.of(127, 0, 0, 1),
+        address: Uint8Array.from(own.address.split('.').map(Number)),
         port: own.port,
         lamportTime: 5,
         flags: 1,
