@@ -19,6 +19,7 @@ import { queryMessage } from '../../../support/actors/dispatch-alone.ts'
 import { leaveIntent, userEvent } from '../../../support/actors/gossip-alone.ts'
 import { folderOf, LOAD_TOLERANT } from '../../../support/local.ts'
 import { assertAnswersPing, listener, until } from '../../../support/malformed-input.ts'
+import { ipv4Bytes } from '../../../support/messages.ts'
 import { utf8 } from '../../../support/text.ts'
 
 /** The number of names in each flood. */
@@ -71,7 +72,7 @@ async function startFixture(t: TestContext): Promise<Fixture> {
     },
     ask: (words) =>
       queryMessage({
-        address: Uint8Array.from(own.address.split('.').map(Number)),
+        address: ipv4Bytes(own.address),
         port: own.port,
         lamportTime: 5,
         flags: 1,

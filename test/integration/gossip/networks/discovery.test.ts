@@ -7,6 +7,7 @@ import { spawn, spawnSync } from 'node:child_process'
 import { hostname } from 'node:os'
 import { describe, type TestContext, test } from 'node:test'
 import { eventually } from '../../../support/eventually.ts'
+import { ipv4Bytes } from '../../../support/messages.ts'
 import { type Machine, VirtualNetwork, withoutNamespaces } from '../../../support/networks/virtual-network.ts'
 import { killAtExit } from '../../../support/processes/child-process.ts'
 import { type Program, SerfAgent, withoutSerf } from '../../../support/processes/serf-agent.ts'
@@ -168,7 +169,7 @@ if (questions.length > 0) setInterval(() => {
     )
     for (const question of asked()) assert.equal(question.slice(4), QUESTION.slice(4))
 
-    const ip = Buffer.from(one.ip.split('.').map(Number)).toString('hex')
+    const ip = Buffer.from(ipv4Bytes(one.ip)).toString('hex')
     const here = (hex: string) => {
       const { head, records } = recordsOf(hex)
       return {
@@ -193,7 +194,7 @@ if (questions.length > 0) setInterval(() => {
     const isTheirs = (answer: ReturnType<typeof recordsOf>) => named(answer) && answer.head.startsWith('0000')
     const theirs = await eventually('an answer of the real one', () => answers().find(isTheirs), WAIT)
     const ours = byHead('0000')
-    const other = Buffer.from(two.ip.split('.').map(Number)).toString('hex')
+    const other = Buffer.from(ipv4Bytes(two.ip)).toString('hex')
     assert.deepEqual(theirs, {
       head: ours?.head,
       records: ours?.records.map((record) => record.replaceAll('md1.', 'md2.').replace(ip, other)),

@@ -12,6 +12,7 @@ import { JoinRefused } from 'folkmoot'
 import { decodeStream, encodeTree, type Tree } from 'folkmoot/wire'
 import { eventually } from '../../../support/eventually.ts'
 import { ask } from '../../../support/malformed-input.ts'
+import { ipv4Bytes } from '../../../support/messages.ts'
 import { freshIp } from '../../../support/networks/addresses.ts'
 import { addressOf, lightMember, WITH_SERF } from '../../../support/processes/pool.ts'
 import { SerfAgent } from '../../../support/processes/serf-agent.ts'
@@ -29,7 +30,7 @@ const RANGES: [what: string, versions: number[], complaint: RegExp][] = [
 function stateOf(ip: string, port: number, versions: number[]): Uint8Array {
   const node = {
     Name: 'stranger',
-    Addr: Uint8Array.from(ip.split('.').map(Number)),
+    Addr: ipv4Bytes(ip),
     Port: port,
     Meta: new Uint8Array(0),
     Incarnation: 1,
@@ -125,7 +126,7 @@ async function sendAlive(t: TestContext, address: string): Promise<void> {
   t.after(() => socket.close())
   const fields = {
     Node: 'stranger',
-    Addr: Uint8Array.from(freshIp().split('.').map(Number)),
+    Addr: ipv4Bytes(freshIp()),
     Port: 7946,
     Meta: new Uint8Array(0),
     Incarnation: 1,

@@ -8,9 +8,9 @@ import { WatchedStreams } from '../../../../src/gossip/streams/watched-streams.t
 import { MemberTable } from '../../../../src/gossip/table/member-table.ts'
 import { isActive, NODE_STATE } from '../../../../src/gossip/table/protocol-rules.ts'
 import { SeededRandom } from '../../../../src/util/random.ts'
-import { StreamReader } from '../../../../src/wire/framing/stream-reader.ts'
 import { writeStream } from '../../../../src/wire/framing/stream-writer.ts'
 import { writePing } from '../../../../src/wire/messages/pings.ts'
+import { decodeStream } from '../../../../src/wire/objects/decode.ts'
 import {
   alive,
   dead,
@@ -107,12 +107,10 @@ test('encrypts the ping that opens a watch connection with the new primary key',
   lone.gossip.receive({ type: 'keyring', version: 1, keys: [newKey, oldKey] }, lone.now)
   lone.advance(1_000)
   const [{ opener }] = lone.watcherLists.at(-1) ?? []
-  const framing = new LoneGossip({ encryptionKeys: [newKey] }).gossip.context.framing
-  const reader = new StreamReader(framing, 'opener')
-  reader.push(opener)
-  let step = reader.step()
-  while (step.kind === 'working') step = reader.step()
-  assert.equal(step.kind, 'ping')
+  const stream = decodeStream(opener, { keys: [newKey] })
+  assert.ok(stream.type === 'encrypt', 'the new key opens it')
+  assert.ok(stream.inner.type === 'compress', stream.inner.type)
+  assert.equal(stream.inner.inner.type === 'message' && stream.inner.inner.name, 'ping')
 })
 
 test('keeps these streams in a storm of joins', () => {
