@@ -19,11 +19,14 @@ import {
 import { SerfAgent } from '../../../support/processes/serf-agent.ts'
 import { textOf } from '../../../support/text.ts'
 
+/** The push/pull that follows a join can overtake a broadcast, and Serf's state has no `coalesce` flag. */
+const ONLY_BROADCASTS = { pushPullInterval: 0 }
+
 describe('events and tags', WITH_SERF, () => {
   for (const threads of PLACEMENTS) {
     test(`delivers user events to Serf agents (threads: ${threads})`, async (t) => {
       const agents = await twoAgents(t)
-      const member = await lightMember(t, { nodeName: 'folk', threads })
+      const member = await lightMember(t, { nodeName: 'folk', threads, ...ONLY_BROADCASTS })
       await joinAgents(member, agents)
       const monitors = await Promise.all(agents.map((agent) => agent.monitor(t)))
       await member.userEvent('deploy', Buffer.from('v1 ü'), { coalesce: false })
@@ -40,7 +43,7 @@ describe('events and tags', WITH_SERF, () => {
 
     test(`delivers user events of Serf agents (threads: ${threads})`, async (t) => {
       const agents = await twoAgents(t)
-      const member = await lightMember(t, { nodeName: 'folk', threads })
+      const member = await lightMember(t, { nodeName: 'folk', threads, ...ONLY_BROADCASTS })
       await joinAgents(member, agents)
       const received: UserEvent[] = []
       member.on('user-event', (event) => received.push(event))
