@@ -77,6 +77,7 @@ for (const [release, lastLine] of [
   ['0.8.0', /one greets Ada/],
   ['1.0.0', /one greets Ada/],
   ['1.1.0', /one greets Ada/],
+  ['1.2.0', /one greets Ada/],
 ] as const)
   test(`runs the program of ${release} until a signal`, { skip: withoutReleased }, async () => {
     const [program] = programsOf(RELEASES[release], /```js\n(.*?)```/gs)

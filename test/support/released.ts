@@ -21,11 +21,12 @@ export const RELEASES = {
   '0.8.0': '6c0435d1a33ae905d40e848c538bad8901c9fb80',
   '1.0.0': '58c397d5a069d70532854a5688b4b69a17258f85',
   '1.1.0': '58da87645944ddb52e1489e710ccf23817aa0579',
+  '1.2.0': '81556be87f344595d327fd267b0a8babe0bb0a23',
 } as const
 export type Release = keyof typeof RELEASES
 
 /** The baseline of the comparison, of the benchmarks and of the stage `compatibility`. */
-export const PREVIOUS_RELEASE = '1.1.0' satisfies Release
+export const PREVIOUS_RELEASE = '1.2.0' satisfies Release
 
 /**
  * For the tests of stored data and of the API, and for the one cluster of all versions, oldest first.

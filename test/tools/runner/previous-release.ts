@@ -58,12 +58,7 @@ const ALL_EXAMPLES = 'docs/examples.'
 const MAX_FILES = 30
 
 /** Titles of tests that expect a result which was wrong or is no longer supported, with the reason. */
-export const OUTDATED_TESTS = new Map<string, string>([
-  [
-    'survives the faulty peers of the unit tests with a heap of 64 MiB',
-    'it runs unit tests that import renamed constants. The current form of the test runs in the stage standard',
-  ],
-])
+export const OUTDATED_TESTS = new Map<string, string>()
 
 /** Returns the directory `dist` of the copy. */
 function copyRelease(): string {
