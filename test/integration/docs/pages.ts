@@ -51,6 +51,13 @@ export function blocksOf(page: string): Block[] {
   })
 }
 
+/** The code of the only block of a page that contains `text`. */
+export function blockWith(page: string, text: string): string {
+  const found = blocksOf(page).filter(({ code }) => code.includes(text))
+  if (found.length !== 1) throw new Error(`${page} has ${found.length} blocks with ${text}`)
+  return found[0].code
+}
+
 /** The anchor of a heading as Markdown renderers make it. */
 export function anchorOf(heading: string): string {
   return heading
