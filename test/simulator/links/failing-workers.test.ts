@@ -1,7 +1,7 @@
-/** How `requestAny()` treats a worker whose handler keeps throwing. */
+/** How `requestAny()` treats a worker whose jobs keep throwing or timing out. */
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
-import type { Cluster } from 'folkmoot'
+import type { Cluster, Message, RequestAnyOptions, RequestFailed } from 'folkmoot'
 import { never, readAll, scene, sleep, times } from './job-scene.ts'
 
 const LONG = { timeout: 3_600_000 }
@@ -11,6 +11,12 @@ const ignore = () => undefined
 
 function fail(): never {
   throw new Error('모델 서버\nis down')
+}
+
+function abortedAfter(ms: number): AbortSignal {
+  const controller = new AbortController()
+  setTimeout(() => controller.abort(), ms)
+  return controller.signal
 }
 
 function serve(cluster: Cluster, handler: () => unknown) {
@@ -39,14 +45,14 @@ test('after five failures, a worker gets few jobs and causes one warning, until 
   assert.equal(await send(8), 4)
   assert.deepEqual(warnings, [])
   assert.equal(await send(5), 2)
-  assert.equal(await send(90), 10)
+  assert.equal(await send(90), 7)
   assert.equal(warnings.length, 1)
   assert.match(warnings[0], /worker "n3" keeps failing the jobs of topic "job".*모델 서버.+is down$/)
   broken.handler = () => 'ok'
-  await send(9)
+  await send(19)
   assert.equal(await send(10), 5)
   broken.handler = fail
-  assert.equal(await send(18), 6, 'the next outage is detected as quickly')
+  assert.equal(await send(16), 6, 'the next outage is detected as quickly')
   await sim.advance(10)
   assert.equal(warnings.length, 1)
 })
@@ -56,9 +62,9 @@ test('a caller remembers failures through a pause, but not for ever', async (t) 
   await sim.advance('2m')
   await send(UNTIL_AVOIDED)
   await sim.advance('4m')
-  assert.equal(await send(6), 0)
+  assert.ok((await send(8)) <= 2)
   await sim.advance('6m')
-  assert.ok((await send(6)) >= 2)
+  assert.equal(await send(8), 4)
 })
 
 test('a restarted worker gets its share at once', async (t) => {
@@ -85,27 +91,28 @@ test('a failing worker gets the waiting jobs once it is the only one', async (t)
   const { sim, healthy, broken, send, sendBatch } = await outage(t)
   await send(UNTIL_AVOIDED)
   healthy.handler = never
-  void sendBatch(24)
+  void sendBatch(104)
   await sim.advance('1s')
-  assert.equal(broken.calls, 6)
+  assert.ok(broken.calls < 10, `${broken.calls} calls`)
   sim.nodes[1].kill()
   await sim.advance('3s')
-  assert.equal(broken.calls, 26)
+  assert.equal(broken.calls, 106)
 })
 
-test('while long jobs hold the others, a failing worker gets a job every 10 s, and all places once such a job keeps running', async (t) => {
-  const { sim, a, healthy, broken, send, sendBatch, failure } = await outage(t)
+test('while long jobs hold the others, a failing worker gets ever fewer jobs, and all places once they keep running', async (t) => {
+  const { sim, a, healthy, broken, send, failure } = await outage(t)
   await send(UNTIL_AVOIDED)
   healthy.handler = never
-  void sendBatch(20)
+  for (let i = 0; i < 100; i++) a.requestAny('job', '', { timeout: 400_000 }).catch(ignore)
   assert.match((await failure(a.requestAny('job'))).message, /\(full\): worker "n3" keeps failing/)
-  await sim.advance('20s')
-  assert.equal(broken.calls, 6 + 2)
+  await sim.advance('60s')
+  const before = broken.calls
+  await sim.advance('60s')
+  assert.ok(broken.calls - before <= 3, `${broken.calls - before} calls in the second minute`)
+  const failed = broken.calls
   broken.handler = never
-  await sim.advance('6s')
-  assert.equal(broken.calls, 8 + 1)
-  await sim.advance('2s')
-  assert.equal(broken.calls, 8 + 4)
+  await sim.advance('35s')
+  assert.equal(broken.calls, failed + 4)
 })
 
 test('a burst of long jobs after an outage uses all places of the recovered worker in time', async (t) => {
@@ -167,21 +174,7 @@ test('a worker that fails after a first part is avoided until a stream ends with
   assert.ok((await send(4, () => readAll(open()))) >= 2)
 })
 
-test('a series of invalid jobs raises the limit for a while', async (t) => {
-  const { broken, send } = await outage(t)
-  const succeed = async (count: number) => {
-    broken.handler = () => 'ok'
-    await send(count)
-    broken.handler = fail
-  }
-  await send(8)
-  await succeed(2)
-  assert.equal(await send(16), 8)
-  await succeed(120)
-  assert.equal(await send(18), 6)
-})
-
-test('when an outage of all workers ends, the first success clears them all', async (t) => {
+test('when an outage of all workers ends, all get jobs at once', async (t) => {
   const { sim, healthy, broken, send, sendBatch } = await outage(t)
   healthy.handler = fail
   await send(60)
@@ -199,14 +192,15 @@ test('a job with a short timeout gets an avoided worker in time, if long jobs ho
   assert.equal((await sim.settled(a.requestAny('job'))).from, 'n3')
 })
 
-test('during a batch, a worker that fails slowly gets one job at a time, and a cancellation does not clear it', async (t) => {
+test('during a batch, a worker that fails slowly gets few jobs, and a cancellation does not clear it', async (t) => {
   const { sim, a, healthy, broken, send, sendBatch } = await outage(t)
   await send(UNTIL_AVOIDED)
   broken.handler = () => sleep(1_000).then(fail)
-  assert.equal(await send(9, () => a.requestAny('job', '', { timeout: 50 })), 1)
+  assert.equal(await send(20, () => a.requestAny('job', '', { signal: abortedAfter(50) })), 4)
   healthy.handler = () => sleep(100)
+  const before = broken.calls
   await sim.settled(sendBatch(120))
-  assert.equal(broken.calls, 7 + 3)
+  assert.ok(broken.calls - before <= 12, `${broken.calls - before} calls`)
 })
 
 test('a long outage causes one warning, also if the workers change', async (t) => {
@@ -218,4 +212,97 @@ test('a long outage causes one warning, also if the workers change', async (t) =
   serve(a, () => 'ok')
   await send(UNTIL_AVOIDED)
   assert.equal(warnings.length, 1)
+})
+
+/** The payload of a job is its duration in milliseconds, or `invalid`. */
+function work(message: Message): Promise<void> {
+  if (message.text() === 'invalid') throw new Error('잘못된 행')
+  return sleep(Number(message.text()))
+}
+
+/** Like a handler that passes its signal to a server that never responds. */
+function staySilent({ signal }: Message): Promise<never> {
+  return new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)))
+}
+
+/** A caller, and a worker for each handler. */
+async function service(t: TestContext, concurrency: number, handlers: ((message: Message) => unknown)[]) {
+  const all = await scene(t, {}, 1 + handlers.length)
+  const { sim, a } = all
+  for (const [i, handler] of handlers.entries())
+    sim.nodes[1 + i].cluster.subscribe('job', handler, { concurrency })
+  await sim.settled(a.subscribers('job'))
+  const call = (payload: string, options: RequestAnyOptions = LONG) =>
+    a.requestAny('job', payload, options).then(
+      () => 'ok',
+      (error: RequestFailed) => error.reason,
+    )
+  /** Starts a job at each interval, and returns how the jobs have ended. */
+  const play = (count: number, everyMs: number, job: (i: number) => Promise<string>) =>
+    sim.settled(Promise.all(times(count, (i) => sleep(i * everyMs).then(() => job(i)))), '1h')
+  return { ...all, call, play }
+}
+
+test('an invalid job that is tried seven times does not idle its worker while the other one is busy', async (t) => {
+  const { sim, call, warnings } = await service(t, 1, [work, work])
+  void call('60000')
+  await sim.advance(100)
+  const start = sim.now
+  for (let i = 0; i < 7; i++) assert.equal(await sim.settled(call('invalid')), 'threw')
+  assert.ok(sim.now - start < 2_000, `the tries took ${sim.now - start} ms`)
+  await sim.advance('5s')
+  assert.equal(await sim.settled(call('10'), 1_000), 'ok')
+  assert.deepEqual(warnings, [])
+})
+
+test('a worker whose jobs all time out gets few of them, and is named', async (t) => {
+  const { call, play, warnings } = await service(t, 4, [work, staySilent, work])
+  const outcomes = await play(90, 250, () => call('100', { timeout: 1_000 }))
+  const failed = outcomes.filter((outcome) => outcome !== 'ok')
+  assert.ok(failed.length <= 12, `${failed.length} jobs have failed`)
+  assert.match(warnings.join('\n'), /^worker "n3" keeps failing .*the job timed out$/)
+})
+
+test('a broken worker of a service with three jobs a minute is named within 12 minutes', async (t) => {
+  const { call, play, warnings } = await service(t, 1, [work, fail, work, work])
+  await play(36, 20_000, () => call('15000'))
+  assert.match(warnings.join('\n'), /^worker "n3" keeps failing .*is down$/)
+})
+
+for (const [what, handlers] of Object.entries({
+  'the only worker throws': [fail],
+  'all workers throw': [fail, fail, fail, fail],
+  'all workers are silent': [staySilent, staySilent, staySilent],
+  'one worker throws and the other is silent': [fail, staySilent],
+}))
+  for (const [count, everyMs] of [
+    [600, 50],
+    [12, 20_000],
+  ])
+    test(`if ${what}, ${count} jobs that are ${everyMs} ms apart cause one warning, which names no worker`, async (t) => {
+      const { call, play, warnings } = await service(t, 64, handlers)
+      await play(count, everyMs, () => call('', { timeout: 2_000 }))
+      assert.match(warnings.join('\n'), /^all recent jobs of topic "job" have failed\..*(is down|timed out)$/)
+    })
+
+test('an upload of invalid rows causes no warning', async (t) => {
+  const { call, play, warnings } = await service(t, 1, [work, work, work])
+  await play(40, 0, () => call('invalid'))
+  await play(200, 100, () => call('10'))
+  assert.deepEqual(warnings, [])
+})
+
+test('a worker is not blamed for an upload of invalid rows that it gets alone', async (t) => {
+  const { call, play, warnings } = await service(t, 1, [work, work])
+  void call('60000')
+  await play(40, 0, () => call('invalid'))
+  await play(200, 100, () => call('10'))
+  assert.doesNotMatch(warnings.join('\n'), /worker "/)
+})
+
+test('2% invalid jobs and cancelled jobs cause no warning', async (t) => {
+  const { call, play, warnings } = await service(t, 2, [work, work])
+  await play(1_000, 50, (i) => call(i % 50 === 0 ? 'invalid' : '100'))
+  await play(60, 1_000, () => call('900', { signal: abortedAfter(500) }))
+  assert.deepEqual(warnings, [])
 })

@@ -2,148 +2,186 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FailingWorkers, WorkerHealth } from '../../../../src/links/sending/failing-workers.ts'
 
-/** The first of three workers has just become avoided. */
+const TICK_MS = 500
+
+/** Three workers, which are named by their indexes. */
 function scene() {
   const rule = new FailingWorkers()
-  const workers = [0, 1, 2].map(() => ({
+  const warnings: string[] = []
+  const workers = [0, 1, 2].map((index) => ({
     health: new WorkerHealth(),
-    pendingJobs: 0,
     updateWaiting() {},
-    warnOfFailures() {},
+    warnOfFailures: (isOutage: boolean) => void warnings.push(isOutage ? 'outage' : `worker ${index}`),
   }))
-  const fail = (index: number, count: number, elapsedMs = 0) => {
-    for (let i = 0; i < count; i++) rule.onThrew(workers[index], 'down', false, elapsedMs)
+  let now = 1_000_000
+  const fail = (index: number, count = 1, everyMs = 0) => {
+    for (let i = 0; i < count; i++) {
+      now += everyMs
+      rule.onSent(workers[index], false)
+      rule.onFailed(workers[index], 'down', false, now)
+    }
   }
-  const standStill = (ticks: number) => {
-    rule.onWaiting()
-    for (let i = 0; i < ticks; i++) rule.tick()
+  const succeed = (index: number, count = 1) => {
+    for (let i = 0; i < count; i++) rule.onSucceeded(workers[index])
   }
+  const tick = (count: number, job?: { timeout: number; maxWaitMs?: number }) => {
+    for (let i = 0; i < count; i++) {
+      now += TICK_MS
+      rule.tick(now, job && { call: job, maxWaitMs: job.maxWaitMs })
+    }
+  }
+  /** The jobs that another worker gets before the first one is admitted. */
+  const missedJobs = () => {
+    let count = 0
+    for (; !rule.admits(workers[0]); count++) rule.onSent(workers[1], false)
+    return count
+  }
+  /** How long a job waits before the first worker is admitted. */
+  const standstillMs = (timeout: number, maxWaitMs?: number) => {
+    const start = now
+    while (!rule.admits(workers[0])) tick(1, { timeout, maxWaitMs })
+    return now - start
+  }
+  const avoided = () => workers.flatMap((worker, index) => (rule.avoids(worker) ? [index] : []))
   rule.setWorkers(workers)
-  fail(0, 5)
-  return { rule, workers, fail, standStill }
+  return { rule, workers, warnings, fail, succeed, tick, missedJobs, standstillMs, avoided }
 }
 
-test('an avoided worker gets a job 10 s after the last progress of its queue', () => {
-  for (const progress of ['a place', 'a success', 'its own job']) {
-    const { rule, workers, standStill } = scene()
-    standStill(15)
-    if (progress === 'a place') rule.onPlaced()
-    else if (progress === 'a success') rule.onSucceeded(workers[1])
-    else rule.onSent(workers[0], false)
-    standStill(19)
-    assert.equal(rule.admits(workers[0]), false, progress)
-    standStill(1)
-    assert.equal(rule.admits(workers[0]), true, progress)
+test('a worker misses one turn for each strike beyond four, and 16 at most', () => {
+  for (const [strikes, turns] of [
+    [4, 0],
+    [5, 1],
+    [6, 2],
+    [20, 16],
+    [500, 16],
+  ]) {
+    const { fail, missedJobs } = scene()
+    fail(0, strikes)
+    assert.equal(missedJobs(), 3 * turns, `${strikes} strikes`)
   }
 })
 
-test('a worker is no longer avoided once another one has shown that errors are common', () => {
-  const { rule, workers, fail } = scene()
-  rule.onSucceeded(workers[1])
-  assert.equal(rule.avoids(workers[0]), true)
-  fail(1, 2)
-  rule.onSucceeded(workers[1])
-  assert.equal(rule.avoids(workers[0]), false)
+test('a job that goes from one worker to the next counts as one missed job', () => {
+  const { rule, workers, fail, missedJobs } = scene()
+  fail(0, 5)
+  for (const isRepeated of [false, true, true]) rule.onSent(workers[1], isRepeated)
+  assert.equal(missedJobs(), 2)
 })
 
-test("the end of one worker's outage does not excuse another", () => {
-  const { rule, workers, fail } = scene()
+test("a success clears the strikes of its worker, and nobody else's", () => {
+  const { fail, succeed, avoided } = scene()
+  fail(0, 5)
   fail(1, 10)
-  rule.onSucceeded(workers[1])
-  assert.deepEqual(
-    workers.map((worker) => rule.avoids(worker)),
-    [true, false, false],
-  )
+  succeed(1)
+  fail(1, 4)
+  assert.deepEqual(avoided(), [0])
 })
 
-test('a job that runs for 1 s, and twice as long as any failure of the series, shows a recovery', () => {
-  for (const [longestMs, ticks] of [
-    [0, 3],
-    [2_000, 9],
-  ]) {
-    const { rule, workers, fail, standStill } = scene()
-    const [worker] = workers
-    fail(0, 1, 60_000)
-    rule.onSucceeded(worker)
-    fail(0, 1, longestMs)
-    fail(0, 30)
-    worker.pendingJobs = 1
-    rule.onSent(worker, false)
-    standStill(ticks - 1)
-    assert.equal(rule.avoids(worker), true)
-    standStill(1)
-    assert.equal(rule.avoids(worker), false)
-    fail(0, 1)
-    assert.equal(rule.avoids(worker), true, 'one further failure is enough')
-  }
+test('a strike that all workers have counts for none', () => {
+  const { fail, avoided } = scene()
+  fail(0, 6)
+  fail(1, 7)
+  fail(2)
+  assert.deepEqual(avoided(), [0, 1])
+  fail(2)
+  assert.deepEqual(avoided(), [1])
 })
 
-test('a job from before the last failure, or one that was cancelled, shows no recovery', () => {
-  for (const end of ['another job fails', 'cancelled']) {
-    const { rule, workers, fail, standStill } = scene()
-    workers[0].pendingJobs = 1
-    rule.onSent(workers[0], false)
-    if (end === 'cancelled') workers[0].pendingJobs = 0
-    else fail(0, 1)
-    standStill(10)
-    assert.equal(rule.avoids(workers[0]), true, end)
-  }
-})
-
-test('a failure causes only a short pause while another worker keeps throwing too', () => {
-  for (const [otherFailures, pause] of [
-    [1, 12],
-    [2, 3],
-    [5, 12],
-  ]) {
-    const { workers, fail } = scene()
-    fail(1, otherFailures)
-    fail(0, 1)
-    assert.equal(workers[0].health.jobsToSkip, pause)
-  }
-})
-
-test('a worker that has succeeded since its warning causes another one in its next outage', (t) => {
-  const { rule, workers, fail, standStill } = scene()
-  const [worker] = workers
-  const warn = t.mock.method(worker, 'warnOfFailures')
-  worker.pendingJobs = 1
-  rule.onSent(worker, false)
-  standStill(3)
-  rule.onSucceeded(worker)
+test('the last worker that is left has no strikes', () => {
+  const { rule, workers, fail, avoided } = scene()
   fail(0, 30)
-  assert.equal(warn.mock.callCount(), 1)
+  rule.setWorkers([workers[0]])
+  assert.deepEqual(avoided(), [])
 })
 
-test('the first pause of a worker is short', () => {
-  assert.equal(scene().workers[0].health.jobsToSkip, 3)
+test('a standstill lasts for a quarter of the strikes or of the timeout, and ends before maxWait', () => {
+  for (const [spanMs, timeout, maxWaitMs, expectedMs] of [
+    [0, 60_000, undefined, TICK_MS],
+    [20_000, 60_000, undefined, 5_000],
+    [3_600_000, 60_000, undefined, 15_000],
+    [3_600_000, 60_000, 3_000, 2_500],
+  ] as const) {
+    const { fail, standstillMs } = scene()
+    fail(0, 5, spanMs / 4)
+    assert.equal(standstillMs(timeout, maxWaitMs), expectedMs)
+  }
 })
 
-test('jobs for healthy workers do not count as progress until one has found a place', () => {
-  const { rule, workers, standStill } = scene()
-  standStill(19)
-  rule.onSent(workers[1], false)
-  standStill(1)
-  assert.equal(rule.admits(workers[0]), true)
+test('a standstill begins anew when a healthy worker gets a job, no job waits, or the avoided worker fails', () => {
+  for (const cause of ['a job', 'an empty queue', 'a failure']) {
+    const { rule, workers, fail, tick, standstillMs } = scene()
+    fail(0, 5, 60_000)
+    tick(15, { timeout: 40_000 })
+    if (cause === 'a job') rule.onSent(workers[1], false)
+    else if (cause === 'an empty queue') tick(1)
+    else fail(0)
+    assert.equal(standstillMs(40_000), 10_000, cause)
+  }
 })
 
-test('a job that goes from one worker to the next shortens a pause only once', () => {
-  const { rule, workers } = scene()
-  for (const isRepeated of [false, true, true, false]) rule.onSent(workers[1], isRepeated)
-  assert.equal(rule.admits(workers[0]), false)
-  rule.onSent(workers[1], false)
-  assert.equal(rule.admits(workers[0]), true)
+test('after a standstill, an avoided worker gets a job at each tick', () => {
+  const { rule, workers, fail, standstillMs } = scene()
+  fail(0, 5, 60_000)
+  standstillMs(40_000)
+  rule.onSent(workers[0], false)
+  assert.equal(standstillMs(40_000), TICK_MS)
+})
+
+test('an avoided worker is reported once, if it fails again after ten successes of the others', () => {
+  const { workers, warnings, fail, succeed } = scene()
+  succeed(1, 100)
+  fail(0, 5)
+  succeed(1, 9)
+  fail(0)
+  succeed(2)
+  assert.deepEqual(warnings, [])
+  fail(0, 3)
+  assert.deepEqual(warnings, ['worker 0'])
+  assert.equal(workers[0].health.isFailing, true)
+})
+
+test('a worker is not reported while the others fail jobs too, unless they are avoided', () => {
+  const { warnings, fail, succeed } = scene()
+  fail(0, 5)
+  succeed(2, 10)
+  fail(1, 5)
+  fail(0)
+  assert.deepEqual(warnings, [])
+  succeed(2, 10)
+  fail(1)
+  fail(0)
+  assert.deepEqual(warnings, ['worker 1', 'worker 0'])
+})
+
+test('a worker is failing until it succeeds, or until the others have its strikes too', () => {
+  for (const end of ['a success', 'common strikes']) {
+    const { workers, fail, succeed } = scene()
+    fail(0, 5)
+    succeed(1, 10)
+    fail(0)
+    if (end === 'a success') succeed(0)
+    else for (const index of [1, 2]) fail(index, 2)
+    assert.equal(workers[0].health.isFailing, false, end)
+  }
+})
+
+test('ten failures that are a tick apart are an outage, until any job succeeds', () => {
+  const { rule, warnings, fail, succeed } = scene()
+  for (let i = 0; i < 9; i++) fail(i % 3, 100, 5)
+  assert.equal(rule.isOutage, false)
+  fail(0, 1, TICK_MS)
+  assert.equal(rule.isOutage, true)
+  fail(0, 30, TICK_MS)
+  assert.deepEqual(warnings, ['outage'])
+  succeed(1)
+  assert.equal(rule.isOutage, false)
 })
 
 test('an ordinary success or failure does not visit all workers', (t) => {
-  const { rule, workers, fail } = scene()
+  const { workers, fail, succeed } = scene()
+  fail(0, 5)
   const visit = t.mock.method(workers[2], 'updateWaiting')
-  rule.onSucceeded(workers[1])
-  fail(0, 1)
-  fail(1, 1)
-  assert.equal(visit.mock.callCount(), 0, 'beside an avoided worker')
-  rule.onSucceeded(workers[0])
-  visit.mock.resetCalls()
-  rule.onSucceeded(workers[1])
-  assert.equal(visit.mock.callCount(), 0, 'among healthy workers')
+  succeed(1)
+  fail(1)
+  assert.equal(visit.mock.callCount(), 0)
 })

@@ -33,11 +33,20 @@ async function scene() {
 const THREW = 'failure threw #last'
 const STREAM = { stream: true }
 
-test('only a handler that throws counts as a failure of its worker', async () => {
+test('a handler that throws counts as a failure of its worker, and a dropped response does not', async () => {
   const { play, failuresInRow } = await scene()
   await play(['failure dropped #last'])
   assert.equal(failuresInRow(), 0)
   await play([THREW])
+  assert.equal(failuresInRow(), 1)
+})
+
+test('a timeout counts as a failure only at a worker, and before the first part of a stream', async () => {
+  const { play, add, run, failuresInRow } = await scene()
+  await play(['part #last'], { ...STREAM, timeout: 200 })
+  await play([], { timeout: 200 })
+  await add({ timeout: 200 })
+  await run(300)
   assert.equal(failuresInRow(), 1)
 })
 
@@ -132,7 +141,7 @@ test('a job that times out while none waits says nothing of later ones', async (
   assert.equal(link.take('request'), 'request t')
 })
 
-/** The first of two workers is avoided, and a job waits because the second has not confirmed its last one. */
+/** The first of two workers has long been avoided, and a job waits because the second has not confirmed its last one. */
 async function avoiding() {
   const script = new Script()
   const { a, b, member, run } = script
@@ -141,7 +150,7 @@ async function avoiding() {
   await run(1)
   const [avoided, healthy] = [b.link, other.link]
   const add = async () => {
-    submit(script, { timeout: 100_000 })
+    submit(script, { timeout: 40_000 })
     await run()
   }
   // The healthy worker gets one of these jobs.
@@ -152,13 +161,14 @@ async function avoiding() {
   await add()
   assert.equal(a.links.sender.jobs.waitingJobs, 1)
   assert.deepEqual(a.links.sender.jobs.describe().get('t')?.avoidedWorkers, ['b'])
+  for (const { health } of a.links.sender.jobs.find('t', '')?.workers ?? []) health.firstStrikeAt -= 3_600_000
   const timeUntilTried = () => script.timeUntil(() => avoided.count('want') > 0)
   return { ...script, healthy, add, timeUntilTried }
 }
 
-test('an avoided worker is asked in the 20th tick after a job has begun to wait', async () => {
+test('an avoided worker is asked when a job has waited for a quarter of its timeout', async () => {
   const { timeUntilTried } = await avoiding()
-  assert.equal(Math.ceil((await timeUntilTried()) / 500), 20)
+  assert.equal(Math.round((await timeUntilTried()) / 1_000), 10)
 })
 
 test('a job that finds a place postpones the next job of an avoided worker', async () => {
@@ -166,5 +176,5 @@ test('a job that finds a place postpones the next job of an avoided worker', asy
   await add()
   await run(5_000)
   await healthy.send('places t #1')
-  assert.equal(Math.ceil((await timeUntilTried()) / 500), 20)
+  assert.equal(Math.round((await timeUntilTried()) / 1_000), 10)
 })
