@@ -3,8 +3,6 @@ import type { TopicJobs } from '../sending/job-queues.ts'
 
 /** A shorter wait is normal during a burst, and while a worker restarts. */
 export const LONG_WAIT_MS = 10_000
-/** A few invalid jobs in a row also make a healthy worker throw, so fewer failures are only a warning. */
-const BROKEN_WORKER_FAILURES = 10
 const MAX_NAMED_WORKERS = 3
 
 export const NO_WORKER_ADVICE = 'Check the topic and the filter, and that the workers are ready and reachable'
@@ -38,7 +36,7 @@ export interface JobTopic {
 }
 
 export interface JobFinding {
-  readonly cause: 'no worker' | 'all busy' | 'failing worker' | 'hung handlers'
+  readonly cause: 'no worker' | 'all busy' | 'failing worker' | 'failing jobs' | 'hung handlers'
   /** A queue whose jobs only wait for busy workers is never a problem. */
   readonly level: 'warning' | 'problem'
   readonly text: string
@@ -57,13 +55,15 @@ function ownHandlerFindings({ places }: JobTopic): JobFinding[] {
 }
 
 function failureFindings({ queue }: JobTopic): JobFinding[] {
+  if (queue?.outageError !== undefined) {
+    const text = `all recent jobs have failed. The last error: ${queue.outageError}`
+    return [{ cause: 'failing jobs', level: 'problem', text }]
+  }
   const workers = queue?.failingWorkers.toSorted((a, b) => b.failures - a.failures) ?? []
   if (workers.length === 0) return []
   const [{ failures, lastError }] = workers
   const text = `jobs keep failing on ${listOf(workers.map(({ name }) => name))} (${failures} in a row). The last error: ${lastError}`
-  return [
-    { cause: 'failing worker', level: failures >= BROKEN_WORKER_FAILURES ? 'problem' : 'warning', text },
-  ]
+  return [{ cause: 'failing worker', level: 'problem', text }]
 }
 
 /** With a short timeout or `maxWait`, no job gets old, and only the refusals show the incident. */

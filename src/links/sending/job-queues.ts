@@ -4,12 +4,12 @@ import type { Destination } from './destination.ts'
 import { JobQueue, type WorkerQuery } from './job-queue.ts'
 import type { Peer } from './peer.ts'
 
-/** An idle queue is kept while the last job of a worker has thrown, so that infrequent jobs avoid that worker too. */
+/** An idle queue is kept while the last job of a worker has failed, so that infrequent jobs avoid that worker too. */
 const KEPT_IDLE = { maxMs: 300_000, maxQueues: 256 } as const
 
 export interface FailingWorker {
   readonly name: string
-  /** The jobs in a row whose handlers have thrown. */
+  /** The jobs in a row that have thrown or timed out. */
   readonly failures: number
   readonly lastError: string
 }
@@ -21,8 +21,10 @@ export interface TopicJobs {
   readonly usableWorkers: number
   /** The member's name for each worker that gets few jobs because it keeps failing. */
   readonly avoidedWorkers: readonly string[]
-  /** If all workers fail, none of them is avoided. */
+  /** Those of them that fail jobs while the others succeed. */
   readonly failingWorkers: readonly FailingWorker[]
+  /** The last error, if all recent jobs of a queue have failed. */
+  readonly outageError?: string | undefined
   readonly hungWorkers: readonly string[]
   /** Whether the topics of some process have not arrived yet. */
   readonly isConnecting: boolean
@@ -96,11 +98,13 @@ function describeTopic(queues: Iterable<JobQueue>, now: number): TopicJobs {
   let waitingJobs = 0
   let oldestAt = now
   let isConnecting = false
+  let outageError: string | undefined
   for (const queue of queues) {
     queue.update()
     waitingJobs += queue.waiting.length
     oldestAt = Math.min(oldestAt, queue.waiting.oldest?.startedAt ?? now)
     isConnecting ||= queue.isConnecting
+    if (queue.failing.isOutage) outageError = queue.failing.lastError
     for (const worker of queue.workers) {
       const { peer, health } = worker
       peers.add(peer)
@@ -116,6 +120,7 @@ function describeTopic(queues: Iterable<JobQueue>, now: number): TopicJobs {
     usableWorkers: peers.size - avoided.size,
     avoidedWorkers: Array.from(avoided, ({ name }) => name),
     failingWorkers: [...failing.values()],
+    outageError,
     hungWorkers: Array.from(hung, ({ name }) => name),
     isConnecting,
   }

@@ -133,15 +133,13 @@ describe('names a failing worker', () => {
     assert.equal((await metric('workers.avoided')).render, 0)
   })
 
-  test('if all fail, and only warns after a few failures', async (t) => {
-    const { sim, send, doctor } = await start(t, fail, fail, fail, fail)
-    for (const level of ['warning', 'problem']) {
-      for (let job = 0; job < 28; job++) {
-        send('render', { name: sim.nodes[1 + (job % 4)].name })
-        await sim.advance(100)
-      }
-      assert.match(await doctor(), new RegExp(`^${level} .*failing worker: .* and 1 more`))
-    }
+  test('but none if all fail', async (t) => {
+    const { sim, keepSending, doctor } = await start(t, fail, fail, fail, fail)
+    keepSending('render', 100)
+    await sim.advance('3s')
+    assert.match(await doctor(), /^ok /)
+    await sim.advance('5s')
+    assert.match(await doctor(), /^problem topic "render": failing jobs: all recent jobs .*is down$/)
   })
 })
 
