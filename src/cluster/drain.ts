@@ -27,7 +27,7 @@ export interface DrainOptions {
   /**
    * Work to finish before leaving: a promise, or a function that starts it. The function is called
    * when `members()` of all live members shows the tag `draining`. They no longer route work here
-   * by then, so you can close your server. A member that hangs delays the call by up to 5 s.
+   * by then, so you can stop your own work. A member that hangs delays the call by up to 5 s.
    */
   until?: PromiseLike<unknown> | (() => unknown) | undefined
   /**
@@ -52,6 +52,12 @@ export interface Drained {
   /** Number of members that confirmed the leave, as `leave()` returns it. */
   readonly told: number
 }
+
+/**
+ * The `until` of `handleSignals()` has a method of this name, which says what it is waiting for.
+ * The symbol is registered, since the `Cluster` may come from another copy of the package.
+ */
+export const DESCRIBE_WAIT = Symbol.for('folkmoot.until.describe')
 
 export const DEFAULT_DEADLINE_MS = 20_000
 export const MAX_DEADLINE_MS = 86_400_000
@@ -148,6 +154,7 @@ export class Drain {
       await this.#connectionsAccepted(Math.min(TURNS_BEFORE_UNTIL.within, (endsAt - mainThread.date()) / 2))
       const ofUntil = await Promise.race([outcomeOf(until), passed.then(() => outcome('deadline'))])
       const isUntilLate = ofUntil.how === 'deadline'
+      const untilWaits: string[] = isUntilLate ? (Object(until)[DESCRIBE_WAIT]?.() ?? ['until']) : []
       const wasInTime = !isUntilLate && (await this.#workDone(beforeLeave, false, passed))
       // Work that has missed the deadline can still end during the leave.
       let pending = wasInTime ? [] : describeBusy(beforeLeave)
@@ -166,7 +173,7 @@ export class Drain {
       const isLate = !wasInTime || (!isFinished && !isUnreachable)
       const { error } = ofUntil
       const how = resultOf(ofUntil.how, isLate, !isFinished || losses.length > 0)
-      if (isUntilLate) pending.unshift('until')
+      pending.unshift(...untilWaits)
       const runningLoops = describeRunningLoops(
         readers.running.filter((one) => isFinished || !readers.busy.includes(one)),
       )

@@ -2,17 +2,21 @@
  * The options of `handleSignals()`. A mistake in them would show only at the shutdown, and earlier
  * releases accepted it. So it causes a warning at the call, and is corrected where the intent is clear.
  */
+import type { Server } from 'node:net'
 import { constants } from 'node:os'
-import { type DrainOptions, isUntil, MAX_DEADLINE_MS } from '../cluster/drain.ts'
+import { DEFAULT_DEADLINE_MS, type DrainOptions, isUntil, MAX_DEADLINE_MS } from '../cluster/drain.ts'
 import { ignoredOptions } from '../options/ignored-options.ts'
 import { messageOf } from '../util/error-text.ts'
 import { isGetter } from '../util/getters.ts'
+import { isHttpServer } from './http-connections.ts'
 
 export interface SignalSettings {
   readonly signals: readonly string[] | undefined
   /** Undefined if the member leaves without a drain. */
   readonly drain: DrainOptions | undefined
   readonly ended: (() => void) | undefined
+  readonly servers: readonly Server[]
+  readonly closeDelay: number
 }
 
 type Warn = (message: string) => void
@@ -27,16 +31,28 @@ export function validateSignalOptions(options: unknown, showWarning: Warn): Sign
   if (!isObject(options)) warn('the options are ignored: they must be an object')
   const given = isObject(options) ? options : {}
   const { until, deadline, timeout, ...others } = given
-  ignoredOptions('handleSignals', others, ['signals', 'drain', 'ended']).forEach(showWarning)
+  ignoredOptions('handleSignals', others, ['signals', 'drain', 'ended', 'server', 'closeDelay']).forEach(
+    showWarning,
+  )
   const misplaced = definedOf({ until, deadline, timeout })
   for (const name of Object.keys(misplaced)) warn(`${name} belongs in the option drain`)
   const { signals, ended } = given
   if (ended !== undefined && !isCallback(ended)) warn('ended is ignored: it must be a function')
-  const drain = drainOf(given.drain, warn)
+  const givenDrain = drainOf(given.drain, warn)
+  const drain = givenDrain && validateDrain({ ...misplaced, ...givenDrain }, warn)
+  const servers = serversOf(given.server, warn)
+  if (given.server === undefined && given.closeDelay !== undefined)
+    warn('closeDelay is ignored: it needs the option server')
+  const closeDelay = servers.length === 0 ? 0 : closeDelayOf(given.closeDelay, warn)
+  const limit = drain?.deadline ?? DEFAULT_DEADLINE_MS
+  if (closeDelay > 0 && closeDelay >= limit && !isGetter(Object(given.drain), 'deadline'))
+    warn(`closeDelay leaves responses no time to finish: it counts toward the deadline of ${limit} ms`)
   return {
     signals: signals === undefined ? undefined : signalsOf(signals, warn),
-    drain: drain && validateDrain({ ...misplaced, ...drain }, warn),
+    drain,
     ended: isCallback(ended) ? ended : undefined,
+    servers,
+    closeDelay,
   }
 }
 
@@ -89,8 +105,32 @@ function validateDrain({ timeout, ...drain }: Record<string, unknown>, warn: War
   }
 }
 
+function serversOf(given: unknown, warn: Warn): Server[] {
+  if (given === undefined) return []
+  const list: unknown[] = Array.isArray(given) || given instanceof Set ? [...given] : [given]
+  return list.flatMap((entry) => {
+    if (isHttpServer(entry)) return entry
+    // The application of Fastify has its server in this property.
+    const { server } = isObject(entry) && 'addHook' in entry ? entry : { server: undefined }
+    const problem = 'server must be a server of node:http, node:https or node:http2'
+    if (isHttpServer(server)) {
+      warn(`${problem}. Using its property server`)
+      return server
+    }
+    warn(`${problem}, such as the result of app.listen() in Express. This value is ignored`)
+    return []
+  })
+}
+
+function closeDelayOf(given: unknown, warn: Warn): number {
+  const closeDelay = millisecondsOf(given) ?? 0
+  if (given !== undefined && closeDelay !== given)
+    warn(`closeDelay must be a number from 0 to ${MAX_DEADLINE_MS}. Using ${closeDelay}`)
+  return closeDelay
+}
+
 function deadlineOf(given: unknown, warn: Warn): number | undefined {
-  const deadline = numberOf(given) >= 0 ? Math.min(numberOf(given), MAX_DEADLINE_MS) : undefined
+  const deadline = millisecondsOf(given)
   if (deadline !== given)
     warn(`the deadline must be a number from 0 to ${MAX_DEADLINE_MS}. Using ${deadline ?? 'the default'}`)
   return deadline
@@ -112,6 +152,10 @@ function signalsOf(given: unknown, warn: Warn): string[] | undefined {
     // Another event of the process, such as `beforeExit`, also starts the shutdown.
     return isSignal ? signal : name
   })
+}
+
+function millisecondsOf(given: unknown): number | undefined {
+  return numberOf(given) >= 0 ? Math.min(numberOf(given), MAX_DEADLINE_MS) : undefined
 }
 
 /** Environment variables are strings. NaN for what is not a number. */

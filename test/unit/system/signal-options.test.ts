@@ -4,7 +4,13 @@ import { type SignalSettings, validateSignalOptions } from '../../../src/system/
 
 const until = () => undefined
 const promise = Promise.resolve()
-const DEFAULTS: SignalSettings = { signals: undefined, drain: {}, ended: undefined }
+const DEFAULTS: SignalSettings = {
+  signals: undefined,
+  drain: {},
+  ended: undefined,
+  servers: [],
+  closeDelay: 0,
+}
 
 /** The options, how their settings differ from the defaults, and their warning. */
 const CASES: Record<string, [unknown, Partial<SignalSettings>, RegExp?]> = {

@@ -1,0 +1,140 @@
+/**
+ * The option `server` of `handleSignals()`: closes HTTP servers without cutting off a response, and
+ * without waiting for a connection that has none.
+ *
+ *     closeDelay -> stop accepting -> `until` -> close WebSockets -> the last connection has closed
+ */
+import type { Server } from 'node:net'
+import { DESCRIBE_WAIT, type DrainOptions } from '../cluster/drain.ts'
+import { phrase, quote } from '../cluster/unfinished-work.ts'
+import { messageOf } from '../util/error-text.ts'
+import { type Connection, HttpConnections, type OpenResponse } from './http-connections.ts'
+import { clearInterval, performance, setImmediate, setInterval, sleep } from './timers.ts'
+
+/** A client may have sent a request on a connection that looks idle, or may still be closing its WebSocket. */
+const IDLE_GRACE_MS = 1_000
+/** The grace is counted in checks, so that a blocked event loop reads its requests before the grace ends. */
+const CHECK_INTERVAL_MS = 100
+const IDLE_GRACE_CHECKS = IDLE_GRACE_MS / CHECK_INTERVAL_MS
+
+type Until = DrainOptions['until']
+
+export class ClosingServers {
+  readonly #http: HttpConnections
+  readonly #destroyed = new AbortController()
+  #step: 'closeDelay' | 'until' | 'connections' = 'closeDelay'
+  #closing: Promise<void> | undefined
+  #untilFailure: { readonly error: unknown } | undefined
+  #onClosed: (() => void) | undefined
+  #timer: NodeJS.Timeout | undefined
+  #checks = 0
+
+  constructor(servers: readonly Server[]) {
+    this.#http = new HttpConnections(servers, () => this.#onClosed?.())
+  }
+
+  get hasBegun(): boolean {
+    return this.#closing !== undefined
+  }
+
+  /** Returns the `until` of a drain that closes the servers around the application's own `until`. */
+  around(until: Until, closeDelay: number): () => Promise<void> {
+    // The promise is awaited later, and may reject before that.
+    if (typeof until !== 'function') Promise.resolve(until).catch(() => undefined)
+    const close = (): Promise<void> => (this.#closing ??= this.#close(until, closeDelay))
+    return Object.assign(close, { [DESCRIBE_WAIT]: () => this.#describeWait() })
+  }
+
+  /** Closes the servers without a drain, or goes on after an interrupted one. It waits at most until `endsAt`. */
+  async closeBy(endsAt: number, closeDelay: number, warn: (message: string) => void): Promise<void> {
+    this.#closing ??= this.#close(undefined, closeDelay)
+    const passed = sleep(Math.max(0, endsAt - performance.now()), { signal: this.#destroyed.signal })
+    const isLate = await Promise.race([this.#closing, passed.then(() => true)]).catch(() => false)
+    if (isLate)
+      warn(
+        `handleSignals: the deadline has passed. It was still waiting for ${this.#describeWait().join('; ')}`,
+      )
+  }
+
+  /** Destroys all connections that are still open. */
+  destroy(): void {
+    this.#destroyed.abort()
+    clearInterval(this.#timer)
+    this.#http.destroy()
+  }
+
+  /** Leaves the servers as they are. */
+  release(): void {
+    this.#http.removeListeners()
+  }
+
+  /** The phrases that follow "It was still waiting for" in the warning of the deadline. */
+  #describeWait(): string[] {
+    const connections = [...this.#http.connections]
+    const responses = connections.flatMap((connection) => connection.responses)
+    const count = responses.length === 1 ? '1 open response' : `${responses.length} open responses`
+    const waits = phrase(`${count} to`, responses.map(describeRequest))
+    if (this.#step !== 'connections') return [this.#step, ...waits]
+    if (waits.length === 0)
+      waits.push(
+        connections.length > 0
+          ? 'clients to close their connections'
+          : 'connections that were open before handleSignals() was called. Call it before the server accepts connections',
+      )
+    if (this.#untilFailure !== undefined)
+      waits.push(`before that, until threw: ${messageOf(this.#untilFailure.error)}`)
+    return waits
+  }
+
+  /** Resolves when the last connection has closed. If `until` has failed, it rejects then. */
+  async #close(until: Until, closeDelay: number): Promise<void> {
+    const { signal } = this.#destroyed
+    await sleep(closeDelay, { signal })
+    await this.#backlogAccepted()
+    signal.throwIfAborted()
+    this.#http.stopAccepting()
+    this.#timer = setInterval(() => this.#closeIdle(), CHECK_INTERVAL_MS)
+    this.#step = 'until'
+    try {
+      await (typeof until === 'function' ? until() : until)
+    } catch (error) {
+      this.#untilFailure = { error }
+    }
+    this.#step = 'connections'
+    while (!this.#http.isClosed) await new Promise<void>((resolve) => (this.#onClosed = resolve))
+    if (this.#untilFailure !== undefined) throw this.#untilFailure.error
+  }
+
+  /** A closing server resets the connections that it has not accepted yet, and Node.js accepts one in each turn. */
+  async #backlogAccepted(): Promise<void> {
+    const endsAt = performance.now() + IDLE_GRACE_MS
+    let acceptedCount: number
+    do {
+      acceptedCount = this.#http.acceptedCount
+      await new Promise((resolve) => setImmediate(resolve))
+    } while (acceptedCount !== this.#http.acceptedCount && performance.now() < endsAt)
+  }
+
+  #closeIdle(): void {
+    const { connections, tcpSockets } = this.#http
+    for (const connection of connections) {
+      connection.idleChecks = this.#isIdle(connection) ? connection.idleChecks + 1 : 0
+      if (connection.idleChecks >= IDLE_GRACE_CHECKS) connection.socket.destroy()
+    }
+    // Without any connection, the remaining sockets are those that have not finished a TLS handshake.
+    if (++this.#checks >= IDLE_GRACE_CHECKS && connections.size === 0)
+      for (const socket of tcpSockets) socket.destroy()
+  }
+
+  #isIdle({ socket, responses, isClosedByClient }: Connection): boolean {
+    if (responses.length > 0 || isClosedByClient) return false
+    // Only WebSockets, which have no HTTP parser, stay open for `until`. An `until` that awaits
+    // `io.close()` or `app.close()` would wait for the other connections until the deadline.
+    return this.#step === 'connections' || Boolean(Object(socket).parser)
+  }
+}
+
+/** The query can hold secrets. */
+function describeRequest({ method, url = '' }: OpenResponse): string {
+  return quote(`${method} ${url.split(/[?#]/, 1)[0]}`)
+}
