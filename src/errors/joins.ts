@@ -35,7 +35,8 @@ export class JoinRefused extends FolkmootError {
   }
 }
 
-export const REFUSALS: Record<Refusal, string> = {
+/** `protocol` is only for `folkmoot doctor`. An error has the reason `other` in that case. */
+export const REFUSALS: Record<Refusal | 'protocol', string> = {
   label: 'probably a different label, or too busy',
   busy: 'too busy',
   key: 'probably the keys differ, or only one side has one',
@@ -43,6 +44,7 @@ export const REFUSALS: Record<Refusal, string> = {
   rule: 'an admission rule',
   name: 'the name is taken',
   other: 'rejected by the seed',
+  protocol: 'it uses another protocol, such as HTTP or TLS: this is not a cluster port',
 }
 
 /**
@@ -89,6 +91,12 @@ export interface SeedOutcome {
    * @internal
    */
   dnsCode?: string
+  /**
+   * Set if the cause of `refusal` is another protocol. `silent`: the seed has closed the join without a
+   * response, and only a further check has found the cause.
+   * @internal
+   */
+  otherProtocol?: 'answered' | 'silent'
 }
 
 /**
@@ -100,7 +108,7 @@ export interface SeedOutcome {
  * - `version`: the protocol versions are incompatible.
  * - `rule`: an admission rule on either side.
  * - `name`: another member has this name.
- * - `other`: see the error message.
+ * - `other`: see the error message. For example, the seed is the port of an HTTP or TLS server.
  */
 export type Refusal = 'label' | 'busy' | 'key' | 'version' | 'rule' | 'name' | 'other'
 

@@ -68,9 +68,9 @@ const MAX_NAMED_PEERS = 256
 const NAMED_PEERS_TTL_MS = 3_600_000
 
 /**
- * Warnings about messages with a different label or an unknown key. The usual cause is
- * misconfiguration, but anyone can send such packets, so warnings are rate-limited: one label
- * warning per peer and hour, for up to 256 peers, and one key warning every 10 minutes. All
+ * Warnings about messages with a different label, an unknown key or another protocol. The usual cause
+ * is misconfiguration, but anyone can send such packets, so warnings are rate-limited: one label
+ * warning per peer and hour, for up to 256 peers, and one of each other kind every 10 minutes. All
  * messages are counted.
  */
 export class FramingWarnings {
@@ -80,7 +80,7 @@ export class FramingWarnings {
   readonly #keyringFile: string
   readonly #named = new Set<string>()
   #namedSince = Number.NEGATIVE_INFINITY
-  #keyWarnings = new Throttle<'keys'>(WARN_INTERVAL_MS, 1)
+  readonly #warnings = new Throttle<'keys' | 'protocol'>(WARN_INTERVAL_MS, 2)
 
   /** `keyringFile` is empty if the keys come from the options. */
   constructor(log: Log, label: Uint8Array, keyringFile: string) {
@@ -101,9 +101,18 @@ export class FramingWarnings {
     this.#log('warn', `${what} from ${peer} come with ${theirs} and are dropped: ours is ${this.#label}`)
   }
 
+  /** `peer` has opened a connection that does not begin with a message. */
+  onOtherProtocol(peer: string, now: number): void {
+    if (!this.#warnings.allows('protocol', now)) return
+    this.#log(
+      'warn',
+      `a connection from ${peer} was closed: it uses another protocol, such as HTTP or TLS. Does a scrape or a health check use the cluster port?`,
+    )
+  }
+
   /** A message from `peer` is unencrypted, or no installed key decrypts it. */
   onUnreadable(what: 'packet' | 'stream', peer: string, now: number): void {
-    if (!this.#keyWarnings.allows('keys', now)) return
+    if (!this.#warnings.allows('keys', now)) return
     this.#log(
       'warn',
       `a ${what} from ${peer} was refused: it is not encrypted, or encrypted with an unknown key. ${this.#keyringFile === '' ? 'Do all members have the same keys?' : staleKeyring(this.#keyringFile)}`,

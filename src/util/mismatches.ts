@@ -11,9 +11,9 @@ export type Mismatch = 'key' | 'plaintext' | 'label' | 'name'
 const MISMATCH_TTL_MS = 60_000
 
 export class Mismatches {
-  readonly #lastAt = new Map<Mismatch, number>()
+  readonly #lastAt = new Map<Mismatch | 'protocol', number>()
 
-  add(kind: Mismatch, now: number): void {
+  add(kind: Mismatch | 'protocol', now: number): void {
     this.#lastAt.set(kind, now)
   }
 

@@ -13,7 +13,8 @@
  * one dial at a time.
  */
 
-import type { Refusal, SeedOutcome } from '../../errors/joins.ts'
+import type { SeedOutcome } from '../../errors/joins.ts'
+import { type SeedRefusal, weightOf } from '../../mail/join-refusals.ts'
 import type { LocalNode } from '../../mail/local-node.ts'
 import type { ResolvedAddress } from '../../mail/mail.ts'
 import type { Settings } from '../../options/options.ts'
@@ -22,12 +23,13 @@ import { isLoopback } from '../../wire/networks.ts'
 import type { GossipEnvironment } from '../environment.ts'
 import type { OldEventLimit } from '../events/old-events.ts'
 import type { PushPull } from '../push-pull/push-pull.ts'
-import type { Findings, OldEvents, Overload } from '../streams/exchange.ts'
+import { type Findings, type OldEvents, OTHER_PROTOCOL_MESSAGE, type Overload } from '../streams/exchange.ts'
 import type { MemberTable } from '../table/member-table.ts'
 import { ABSENT, type PeerEntry } from '../table/own-entry.ts'
 import { DnsLookups } from './dns-lookups.ts'
 import type { JoinPings } from './join-pings.ts'
 import { withoutLiveMember } from './live-addresses.ts'
+import type { PortCheck } from './port-check.ts'
 import { type RetryContext, RetrySchedule } from './retry-schedule.ts'
 
 export interface DialerContext extends RetryContext {
@@ -91,6 +93,8 @@ interface Dial {
   expectedName: Uint8Array | undefined
   /** A member that acknowledges pings has the same label, so it closes connections because it is busy. */
   hasAcked: boolean
+  /** The port has closed the connection without a response, and has responded to a check in another protocol. */
+  isOtherProtocol: boolean
   /** The member has reported that it is busy. */
   isBusy: boolean
   /** A live member is listed at the address. `pinged`: it gets a push/pull after all if no ack comes. */
@@ -150,6 +154,7 @@ export class SeedDialer {
   readonly #joins = new Set<Join>()
   readonly #isBoundToAll: boolean
   readonly #pings: JoinPings
+  readonly #checkPort: PortCheck
 
   constructor(
     context: DialerContext,
@@ -157,12 +162,14 @@ export class SeedDialer {
     pushPull: Pick<PushPull, 'start' | 'startWith' | 'cancel'>,
     events: Pick<OldEventLimit, 'setJoinIgnoringOld'>,
     pings: JoinPings,
+    checkPort: PortCheck,
   ) {
     const { bindIp } = context.settings
     this.#context = context
     this.#pushPull = pushPull
     this.#events = events
     this.#pings = pings
+    this.#checkPort = checkPort
     this.#lookups = new DnsLookups(context, environment)
     this.#families = bindIp === '::' ? 'both' : bindIp.includes(':') ? 'IPv6' : 'IPv4'
     this.#isBoundToAll = bindIp === '::' || bindIp === '0.0.0.0'
@@ -360,6 +367,7 @@ export class SeedDialer {
       attempts: 0,
       expectedName: undefined,
       hasAcked: false,
+      isOtherProtocol: false,
       isBusy: false,
       member: 'unknown',
       state: 'queued',
@@ -456,9 +464,18 @@ export class SeedDialer {
       if (dial.expectedName !== undefined)
         join.request.askedForName?.(dial.outcomes[0].seed, dial.address, dial.expectedName, findings)
       if (error === '') this.#reach(join, dial, peerEntry)
+      else if (findings.isOtherProtocol)
+        this.#fail(join, dial, error, { refusal: 'other', otherProtocol: 'answered' })
+      else if (dial.isOtherProtocol)
+        this.#fail(join, dial, OTHER_PROTOCOL_MESSAGE, { refusal: 'other', otherProtocol: 'silent' })
       // A Serf agent logs each ping for another name, and the next rejoin asks again anyway.
       else if (overload === undefined || isNameUnanswered || !this.#scheduleRetry(dial, overload))
-        this.#fail(join, dial, error, refusal === 'label' && dial.hasAcked ? 'busy' : refusal)
+        this.#fail(
+          join,
+          dial,
+          error,
+          refusal && { refusal: refusal === 'label' && dial.hasAcked ? 'busy' : refusal },
+        )
       this.#advance(join)
     }
     const exchange = { reason: 'join', oldEvents: join.request.oldEvents, done } as const
@@ -476,10 +493,7 @@ export class SeedDialer {
     const isBusy = overload === 'certain' || dial.hasAcked
     dial.isBusy = isBusy
     // A ping carries broadcasts, which only the expected member may get.
-    if (!isBusy && dial.expectedName === undefined)
-      this.#pings.send(dial.address, () => {
-        dial.hasAcked = true
-      })
+    if (!isBusy && dial.expectedName === undefined) this.#examine(dial)
     const timeout = isBusy ? tcpTimeout : Math.min(tcpTimeout, SILENT_CLOSE_TIMEOUT_MS)
     dial.busySince = Math.min(dial.busySince, this.#now)
     dial.schedule.backOff()
@@ -487,6 +501,19 @@ export class SeedDialer {
     if (this.#isLeaving || isTimedOut) return false
     dial.state = 'queued'
     return true
+  }
+
+  /** Looks for the reason why a seed closes connections without a response. */
+  #examine(dial: Dial): void {
+    this.#pings.send(dial.address, () => {
+      dial.hasAcked = true
+    })
+    // A busy member has had time to acknowledge the first ping, and another attempt follows.
+    if (dial.attempts !== MIN_ATTEMPTS - 1) return
+    const isWanted = () => !dial.hasAcked && (dial.state === 'queued' || dial.state === 'open')
+    this.#checkPort(dial.address, isWanted, () => {
+      dial.isOtherProtocol = true
+    })
   }
 
   #reach(join: Join, dial: Dial, peerEntry: PeerEntry): void {
@@ -498,15 +525,16 @@ export class SeedDialer {
     this.#findLiveMembers(join)
   }
 
-  #fail(join: Join, dial: Dial, error: string, refusal?: Refusal): void {
+  #fail(join: Join, dial: Dial, error: string, refusal: SeedRefusal = {}): void {
     dial.state = 'failed'
     join.request.failed?.(dial.outcomes[0].seed, dial.address)
     const { ip, port } = dial.address
     const tries = dial.attempts > 1 ? ` (${dial.attempts} tries)` : ''
     for (const outcome of dial.outcomes) {
       addError(join, outcome, `${formatAddress(ip, port)}: ${error}${tries}`)
-      // `label` is only a guess, so any other reason replaces it.
-      if (refusal !== undefined && (outcome.refusal ?? 'label') === 'label') outcome.refusal = refusal
+      if (weightOf(refusal) <= weightOf(outcome)) continue
+      delete outcome.otherProtocol
+      Object.assign(outcome, refusal)
     }
   }
 

@@ -7,8 +7,11 @@ import type { Gauges } from '../../util/metric-names.ts'
 import { formatAddress } from '../../wire/address.ts'
 import type { JoinProgress } from './seed-dialer.ts'
 
-/** `own`: the seed includes the address of this member. `empty`: DNS has responded without an address. */
-type SeedFailure = Refusal | 'own' | 'empty' | 'unresolved' | 'silent'
+/**
+ * `protocol`: the seed is no cluster port. `own`: the seed includes the address of this member. `empty`: DNS
+ * has responded without an address.
+ */
+type SeedFailure = Refusal | 'protocol' | 'own' | 'empty' | 'unresolved' | 'silent'
 
 const EMPTY_NAME_CODES = ['ENOTFOUND', 'ENODATA']
 /** Beyond this limit, the oldest failure is forgotten. */
@@ -59,7 +62,8 @@ export class SeedStatus {
   }
 }
 
-function failureOf({ refusal, own, addresses, dnsCode = '' }: SeedOutcome): SeedFailure {
+function failureOf({ refusal, otherProtocol, own, addresses, dnsCode = '' }: SeedOutcome): SeedFailure {
+  if (otherProtocol !== undefined) return 'protocol'
   if (refusal !== undefined) return refusal
   if (own) return 'own'
   if (addresses.length > 0) return 'silent'

@@ -32,6 +32,8 @@ export interface Findings {
   isNameUnanswered?: true
   /** The other end has closed or reset the connection before its response was complete. */
   isClosed?: true
+  /** The response is not in the protocol of a member. */
+  isOtherProtocol?: true
   /** The first few members of the peer's state that were not in the member table. */
   newNames?: readonly string[]
 }
@@ -54,6 +56,8 @@ export const KEY_REASONS: ReadonlySet<string> = new Set(['decrypt', 'encrypted',
 
 /** A peer closes the connection silently if it has a different label, or too many push/pulls. */
 export const SILENT_CLOSE_MESSAGE = 'the connection was closed without an answer'
+export const OTHER_PROTOCOL_MESSAGE =
+  'the answer is in another protocol, such as HTTP or TLS: this is not a cluster port'
 /**
  * Sent to a peer while this node has too many push/pulls. Folkmoot members recognise this text and
  * retry.
@@ -73,10 +77,9 @@ export function describeRefusal(step: StreamStep, likely: Refusal): { error: str
     return { error: `the peer refused the exchange: ${quoted(text)}`, findings: { refusal: likely } }
   }
   if (step.kind !== 'refused') return { error: `answered with ${step.kind}`, findings: { refusal: 'other' } }
-  const error =
-    step.reason === 'type'
-      ? 'the answer is in another protocol, such as HTTP: this is not a cluster port'
-      : `the answer was unusable: ${step.reply === '' ? step.reason : step.reply}`
+  if (step.reason === 'type')
+    return { error: OTHER_PROTOCOL_MESSAGE, findings: { refusal: 'other', isOtherProtocol: true } }
+  const error = `the answer was unusable: ${step.reply === '' ? step.reason : step.reply}`
   return { error, findings: { refusal: KEY_REASONS.has(step.reason) ? 'key' : 'other' } }
 }
 

@@ -87,6 +87,15 @@ export interface PingRequest {
   failed(error: string, findings: Findings): void
 }
 
+/** Bytes that are no message, so every response is a failure: see `join/port-check.ts`. */
+interface BytesRequest {
+  kind: 'bytes'
+  bytes: Uint8Array
+  failed(error: string, findings: Findings): void
+}
+
+type Request = StateRequest | PingRequest | BytesRequest
+
 interface Stream extends InboundStream, StreamEnds {
   readonly id: number
   /** The ID of the first stream, if a push/pull needs several. */
@@ -97,7 +106,7 @@ interface Stream extends InboundStream, StreamEnds {
    */
   reader: StreamReader | undefined
   /** Undefined on streams that peers opened. */
-  request: StateRequest | PingRequest | undefined
+  request: Request | undefined
   deadlineAt: number
   isConnected: boolean
   /** The message is complete. More bytes are ignored. */
@@ -156,7 +165,7 @@ export class TcpStreams {
   /** Whether a dialled peer may have this node's state, and has not responded yet. */
   get isStateInFlight(): boolean {
     for (const { request, isConnected } of this.#open.values())
-      if (isConnected && request !== undefined && request.kind !== 'ping') return true
+      if (isConnected && request?.kind === 'push-pull') return true
     return false
   }
 
@@ -175,7 +184,7 @@ export class TcpStreams {
    * Dials a member for a push/pull. Returns the stream's ID: dialled streams count down, accepted
    * ones up. A further stream of the same push/pull passes the first ID as `exchangeId`.
    */
-  dial(ip: string, port: number, request: StateRequest | PingRequest, exchangeId?: number): number {
+  dial(ip: string, port: number, request: Request, exchangeId?: number): number {
     const { self, clock, settings } = this.#context
     this.#dialled -= 1
     // A muted node must appear dead, so its streams time out immediately.
@@ -267,6 +276,7 @@ export class TcpStreams {
     const { request } = stream
     stream.isConnected = true
     if (request.kind === 'ping') this.#sendPing(stream, request)
+    else if (request.kind === 'bytes') this.#environment.write(id, request.bytes.slice())
     else this.#startRequest(stream, request)
   }
 
@@ -420,7 +430,8 @@ export class TcpStreams {
         this.#finish(stream)
         return
       case 'refused':
-        this.#warnOfUnknownPeer(stream, step.reason)
+        if (step.reason === 'type') this.#warnOfOtherProtocol(stream)
+        else this.#warnOfUnknownPeer(stream, step.reason)
         this.refuse(stream, step.reason, step.reply)
         return
       default:
@@ -482,6 +493,12 @@ export class TcpStreams {
     this.#write(stream, writeStream(ping, framing, 'opener'))
   }
 
+  #warnOfOtherProtocol({ ip }: Stream): void {
+    const { clock, mismatches } = this.#context
+    mismatches.add('protocol', clock.now)
+    this.#framingWarnings.onOtherProtocol(ip, clock.now)
+  }
+
   /** Logs rejections that are caused by a wrong label or key. */
   #warnOfUnknownPeer({ ip }: Stream, reason: string): void {
     const { clock, mismatches } = this.#context
@@ -495,11 +512,11 @@ export class TcpStreams {
   }
 
   /** Handles the answer on a stream that this node has dialled. */
-  #conclude(stream: Stream, request: StateRequest | PingRequest, step: StreamStep): void {
+  #conclude(stream: Stream, request: Request, step: StreamStep): void {
     if (request.kind === 'ping' && step.kind === 'ack')
       return this.#onAck(stream, request, readAck(step.bytes, step.start, step.end))
     this.#close(stream)
-    if (request.kind !== 'ping' && step.kind === 'push-pull') request.answered(step)
+    if (request.kind === 'push-pull' && step.kind === 'push-pull') request.answered(step)
     else {
       if (step.kind === 'refused') this.#warnOfUnknownPeer(stream, step.reason)
       if (step.kind !== 'err') this.#context.counters.add('drop.stream-answer')

@@ -44,6 +44,7 @@ export const seedOutcomes = list(
     error: message,
     refusal: optional(refusal),
     dnsCode: optional(name),
+    otherProtocol: optional(oneOf('answered', 'silent')),
   }),
   MAX_SEEDS,
 )
