@@ -186,6 +186,19 @@ describe('hints at seeds that cannot be joined', () => {
     assert.deepEqual(await hints(sim, one), [])
   })
 
+  test('except for a name that got its address when its member started', async (t) => {
+    const seeds = ['web-0.test', 'web-1.test', 'web-2.test']
+    const sim = await start(t, { nodes: 0, pool: 'apart', options: { seeds } })
+    for (const [i, seed] of seeds.entries()) {
+      sim.names.set(seed, [`10.0.0.${i + 1}`])
+      const [node] = await sim.start(1)
+      assert.deepEqual(sim.names.get(seed), [ipOf(node)])
+      await sim.until(() => node.cluster.memberCount === i + 1)
+      await sim.advance('1s')
+    }
+    for (const node of sim.nodes) assert.deepEqual(await hints(sim, node), [], node.name)
+  })
+
   test('except for a member that is alone, which has a finding of its own', async (t) => {
     const { sim, newcomer } = await joinWith(t, { seeds: [NOBODY] })
     assert.doesNotMatch(`${await hints(sim, newcomer)}`, /cannot join/)

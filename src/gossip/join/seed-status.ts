@@ -38,6 +38,11 @@ export class SeedStatus {
     this.#missing.delete(formatAddress(ip, port))
   }
 
+  /** The newcomer may be the member behind a name that had no address. If not, the next attempt fails again. */
+  onPeerJoined(): void {
+    for (const [key, { address }] of this.#missing) if (address === '') this.#missing.delete(key)
+  }
+
   onStart(progress: JoinProgress): void {
     this.#outcomes ??= () => progress.outcomes()
   }
