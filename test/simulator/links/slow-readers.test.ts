@@ -95,7 +95,7 @@ test('tokens are not delayed after a large stream of their topic', async (t) => 
 })
 
 for (const method of ['request', 'requestOwner', 'requestAny'] as const)
-  test(`a batch of ${method}() that is opened before it is read may use all the memory for parts`, async (t) => {
+  test(`a batch of ${method}() that is opened before it is read may use half of the budget, and does not pause`, async (t) => {
     const { sim, a, b } = await scene(t, GATEWAY, 2)
     serve(b, 2)
     const sizes = times(6, () => 65_536)
@@ -104,21 +104,21 @@ for (const method of ['request', 'requestOwner', 'requestAny'] as const)
       requestOwner: () => a.requestOwner('key', 'file', sizes, { name: 'n2', stream: true }),
       requestAny: () => a.requestAny('file', sizes, { stream: true }),
     }[method]
-    const streams = await sim.settled(Promise.all(times(80, open)), '1s')
+    const streams = await sim.settled(Promise.all(times(80, open)), 250)
     for (const parts of streams) assert.equal((await sim.settled(readAll(parts))).length, 6)
   })
 
-test('slow downloads that are read a moment after their calls resolve are not taken for a batch', async (t) => {
+test('a caller can read the first part of 60 streams before the rest', async (t) => {
   const { sim, a, b } = await scene(t, GATEWAY, 2)
-  serve(b)
-  const sizes = times(6, () => 65_536)
-  const download = async (i: number) => {
-    await sleep(3 * i)
-    const parts = await a.request('n2', 'file', sizes, PATIENT)
-    await sleep(50)
-    let count = 0
-    for await (const _ of parts) count += await sleep(600).then(() => 1)
-    assert.equal(count, sizes.length)
+  serve(b, 4)
+  const sizes = [100, ...times(6, () => 65_536)]
+  const open = async () => {
+    const parts = await a.requestAny('file', sizes, { stream: true, timeout: 20_000 })
+    await parts.next()
+    return parts
   }
-  await sim.settled(Promise.all(times(400, download)), '10s')
+  const opened = await sim.settled(Promise.allSettled(times(60, open)))
+  const streams = opened.filter((result) => result.status === 'fulfilled')
+  assert.equal(streams.length, 60)
+  for (const { value } of streams) assert.equal((await sim.settled(readAll(value))).length, 6)
 })
