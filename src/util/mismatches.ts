@@ -4,8 +4,8 @@
  */
 import type { Gauges } from './metric-names.ts'
 
-/** `plaintext`: an unencrypted connection. `name`: two members claim one name. */
-export type Mismatch = 'key' | 'plaintext' | 'label' | 'name'
+/** `plaintext`: an unencrypted connection. `protocol`: one in HTTP or TLS. `name`: two members claim one name. */
+export type Mismatch = 'key' | 'plaintext' | 'label' | 'protocol' | 'name'
 
 /** Twice the default time between two attempts at a seed or a failed member. */
 const MISMATCH_TTL_MS = 60_000
