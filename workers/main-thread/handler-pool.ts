@@ -11,7 +11,7 @@ import nodeModule from 'node:module'
 import type { Piscina } from 'piscina'
 import { type HandlerThreads, ITERABLE } from '../../src/cluster/environment.ts'
 import type { HandledEvent, HandledMessage } from '../../src/cluster/event-types.ts'
-import { HandlersUnavailable, HandlerTimeout } from '../../src/errors/errors.ts'
+import { HandlersUnavailable, HandlerTimeout, InvalidArgument } from '../../src/errors/errors.ts'
 import { clearTimeout, setTimeout } from '../../src/system/timers.ts'
 import type { HandlerTask } from '../handler-stream-check.ts'
 import { streamCheckFile } from '../start-thread.ts'
@@ -20,6 +20,10 @@ import { nodeOptions } from './node-options.ts'
 const IDLE_TIMEOUT_MS = 10_000
 /** What Node.js 20 gives a whole application on x64. Later versions reserve 512 MiB of address space. */
 const MAX_CODE_MIB = 128
+
+const EMPTY_ERROR =
+  'handle: the thread has reported an error without a message, as it does for a result that cannot be cloned. ' +
+  'A handler in a thread can only return data. To return a stream, use subscribe()'
 
 interface PiscinaModule {
   Piscina: typeof Piscina
@@ -92,8 +96,15 @@ async function runWithin(
   try {
     return await pool.run(task, { ...target, signal: overdue.signal })
   } catch (error) {
-    throw overdue.signal.aborted ? new HandlerTimeout(timeout) : error
+    if (overdue.signal.aborted) throw new HandlerTimeout(timeout)
+    throw isEmptyError(error) ? new InvalidArgument(EMPTY_ERROR) : error
   } finally {
     clearTimeout(timer)
   }
+}
+
+/** The `DataCloneError` of a thread arrives as `{}` in Node.js 20, and as an `Error` without a message in 24. */
+function isEmptyError(error: unknown): boolean {
+  if (typeof error !== 'object' || error === null || Object.keys(error).length > 0) return false
+  return !('message' in error) || error.message === ''
 }

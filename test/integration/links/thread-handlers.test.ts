@@ -120,11 +120,18 @@ test('takes jobs, and says that it cannot stream', async (t) => {
   two.handle('message', 'stream', { module, export: 'stream' })
   const call = (kind: number) => one.requestAny('stream', Uint8Array.of(kind), { ...PATIENT, stream: true })
   await Promise.all(
-    [0, 1, 2, 3, 5].map((kind) => assert.rejects(call(kind), /To return a stream, use subscribe/)),
+    [0, 1, 2, 3, 5, 8].map((kind) => assert.rejects(call(kind), /To return a stream, use subscribe/)),
   )
   assert.equal((await (await call(4)).next()).value.text(), 'data')
   assert.deepEqual((await (await call(6)).next()).value.json(), { _readableState: 1 })
-  await assert.rejects(call(7), /the handler threw: (?!.*subscribe)/)
+  for (const kind of [7, 9]) await assert.rejects(call(kind), /the handler threw: (?!.*subscribe)/)
+})
+
+test('explains a response that cannot leave its thread, also without stream: true', async (t) => {
+  const [one, two] = await localPair(t)
+  two.handle('message', 'stream', { module, export: 'stream' })
+  for (const kind of [0, 8])
+    await assert.rejects(one.request('two', 'stream', Uint8Array.of(kind), PATIENT), /can only return data/)
 })
 
 const COUNTER =
@@ -175,6 +182,9 @@ test('an iterable also fails without the file of the check, as in a bundle', asy
   one.handle('message', 'stream', { module, export: 'stream' })
   const call = (kind: number) =>
     one.request('one', 'stream', Uint8Array.of(kind), { ...PATIENT, stream: true })
-  for (const kind of [0, 1, 2, 3]) await assert.rejects(call(kind), { reason: 'threw' })
+  // Node.js 20 has a message of its own for a web stream.
+  await assert.rejects(call(3), { reason: 'threw', message: /can only return data|needs transfer/ })
+  for (const kind of [0, 1, 2, 8])
+    await assert.rejects(call(kind), { reason: 'threw', message: /can only return data/ })
   assert.equal((await (await call(4)).next()).value.text(), 'data')
 })

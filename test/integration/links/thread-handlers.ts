@@ -33,7 +33,9 @@ export function stream({ payload }: HandledMessage): unknown {
   class Rows {
     async *[Symbol.asyncIterator]() {}
   }
-  if (payload[0] === 7) throw {}
+  if (payload[0] === 7) throw new Error('its own error')
+  if (payload[0] === 8) return (function* () {})()
+  if (payload[0] === 9) throw { status: 404 }
   return [
     generate(),
     Readable.from(['x']),
