@@ -75,8 +75,8 @@ const REPORTED_FOR: Readonly<Record<string, ActorName>> = {
 }
 
 /**
- * Counts that are reported as gauges. Until version 0.2, each keeps its gauge, and has a counter
- * whose name ends in `.total`, from which Prometheus can compute rates.
+ * Counts that are reported as gauges. Each has a counter whose name ends in `.total`, from which
+ * Prometheus can compute rates. Its gauge is deprecated, and stays for the dashboards that use it.
  */
 const COUNTS_GIVEN_AS_GAUGES = new Set([
   'folkmoot.accusations.made',
@@ -89,6 +89,9 @@ const COUNTS_GIVEN_AS_GAUGES = new Set([
   'folkmoot.queue.queries.dropped',
   'folkmoot.udp.kernel-drops',
 ])
+
+/** Deprecated names, and those that replace them. Such a metric is exported under both. */
+const NEW_NAMES = new Map([['folkmoot.links.topic.jobs.age', 'folkmoot.links.topic.jobs.age.ms']])
 
 /**
  * The reports of the actors as one list, sorted by name. `common` labels are added to every value.
@@ -123,6 +126,8 @@ export function metricsOf(
   for (const [name, { type, values }] of numbers) {
     const metric = { name, type, help: helpOf(name), values }
     metrics.push(...(COUNTS_GIVEN_AS_GAUGES.has(name) ? gaugeAndCounter(metric) : [metric]))
+    const newName = NEW_NAMES.get(name)
+    if (newName !== undefined) metrics.push({ ...metric, name: newName, help: helpOf(newName) })
   }
   for (const [name, values] of histograms)
     metrics.push({ name, type: 'histogram', help: helpOf(name), values })

@@ -1,5 +1,5 @@
 /** Says why the jobs of a topic wait or fail. `folkmoot doctor` and the dashboard print the same findings. */
-import type { TopicJobs } from '../sending/job-queues.ts'
+import type { JobWait, TopicJobs } from '../sending/job-queues.ts'
 
 /** A shorter wait is normal during a burst, and while a worker restarts. */
 export const LONG_WAIT_MS = 10_000
@@ -68,15 +68,15 @@ function failureFindings({ queue }: JobTopic): JobFinding[] {
 
 /** With a short timeout or `maxWait`, no job gets old, and only the refusals show the incident. */
 function waitFindings({ queue, refusal, hungWorkers = [] }: JobTopic, now: number): JobFinding[] {
+  const withoutWorker = queue && waitWithoutWorker(queue)
+  const { waitingJobs = 0, oldestWaitMs = 0 } = withoutWorker ?? queue ?? {}
   const symptoms = [
-    ...(queue?.waitingJobs
-      ? [`${queue.waitingJobs} job(s) wait, the oldest for ${seconds(queue.oldestWaitMs)}`]
-      : []),
+    ...(waitingJobs > 0 ? [`${waitingJobs} job(s) wait, the oldest for ${seconds(oldestWaitMs)}`] : []),
     ...(refusal ? [`a job failed ${seconds(now - refusal.at)} ago`] : []),
   ].join(', and ')
-  const isLong = (queue?.oldestWaitMs ?? 0) >= LONG_WAIT_MS
+  const isLong = oldestWaitMs >= LONG_WAIT_MS
   const level = refusal === undefined ? 'warning' : 'problem'
-  if ((queue !== undefined && waitsWithoutWorker(queue)) || refusal?.reason === 'no-subscriber')
+  if (withoutWorker !== undefined || refusal?.reason === 'no-subscriber')
     return [
       { cause: 'no worker', level: isLong ? 'problem' : level, text: `${symptoms}. ${NO_WORKER_ADVICE}` },
     ]
@@ -89,13 +89,11 @@ function waitFindings({ queue, refusal, hungWorkers = [] }: JobTopic, now: numbe
   return isLong ? [{ cause: 'all busy', level, text }] : []
 }
 
-export function waitsWithoutWorker({
-  waitingJobs,
-  oldestWaitMs,
-  usableWorkers,
-  isConnecting,
-}: TopicJobs): boolean {
-  return waitingJobs > 0 && usableWorkers === 0 && (!isConnecting || oldestWaitMs >= LONG_WAIT_MS)
+/** Of several filters without a worker, it returns the one with the oldest job. */
+export function waitWithoutWorker({ withoutWorker }: TopicJobs): JobWait | undefined {
+  return withoutWorker
+    .toSorted((a, b) => b.oldestWaitMs - a.oldestWaitMs)
+    .find(({ isConnecting, oldestWaitMs }) => !isConnecting || oldestWaitMs >= LONG_WAIT_MS)
 }
 
 function listOf(workers: readonly string[]): string {

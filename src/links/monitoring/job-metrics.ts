@@ -1,6 +1,6 @@
 /**
- * The metrics of jobs by topic. A topic keeps its label for the life of the process, which bounds the
- * number of series. Further topics count as `other`.
+ * The metrics of jobs by topic. A topic gets its label with its first job, since another topic may name a
+ * user. It keeps the label for the life of the process, which bounds the series. All others count as `other`.
  */
 import { type Counters, MAX_COUNTED_NAMES } from '../../util/counters.ts'
 import type { Gauges } from '../../util/metric-names.ts'
@@ -8,8 +8,6 @@ import { printable } from '../../util/printable.ts'
 import type { JobTopic } from './job-findings.ts'
 
 const OTHER = 'other'
-/** A subscription with `concurrency` may never get a job, so half of the labels are kept for topics that do. */
-const MAX_LABELS_WITHOUT_JOBS = MAX_COUNTED_NAMES / 2
 
 const GAUGES = [
   'jobs.waiting',
@@ -35,15 +33,14 @@ export class JobMetrics {
   }
 
   onRefused(topic: string): void {
-    this.#counters.add(`links.topic.jobs.refused{topic=${this.#labelOf(topic, MAX_COUNTED_NAMES)}}`)
+    this.#counters.add(`links.topic.jobs.refused{topic=${this.#labelOf(topic, true)}}`)
   }
 
   gauges(topics: readonly JobTopic[]): Gauges {
     const gauges = { ...this.#zeros }
     for (const { topic, queue, places } of topics) {
       if (queue === undefined && places === undefined) continue
-      const hasJobs = queue !== undefined || places?.hasHadJobs
-      const label = this.#labelOf(topic, hasJobs ? MAX_COUNTED_NAMES : MAX_LABELS_WITHOUT_JOBS)
+      const label = this.#labelOf(topic, queue !== undefined || places?.hasHadJobs === true)
       const add = (name: TopicGauge, value: number, combine = sum): void => {
         const key = `links.topic.${name}{topic=${label}}` as const
         gauges[key] = combine(gauges[key] ?? 0, value)
@@ -65,8 +62,8 @@ export class JobMetrics {
     return gauges
   }
 
-  #labelOf(topic: string, maxLabels: number): string {
-    if (!this.#labels.has(topic) && this.#labels.size < maxLabels) this.#labels.set(topic, printable(topic))
+  #labelOf(topic: string, hasJobs: boolean): string {
+    if (hasJobs && this.#labels.size < MAX_COUNTED_NAMES) this.#labels.set(topic, printable(topic))
     return this.#labels.get(topic) ?? OTHER
   }
 }

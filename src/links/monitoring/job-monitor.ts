@@ -11,7 +11,7 @@ import {
   type JobRefusal,
   type JobTopic,
   LONG_WAIT_MS,
-  waitsWithoutWorker,
+  waitWithoutWorker,
 } from './job-findings.ts'
 import { JobMetrics } from './job-metrics.ts'
 
@@ -72,7 +72,7 @@ export class JobMonitor {
     const before = this.#withoutWorker
     this.#withoutWorker = new Set()
     for (const [topic, queue] of this.#sender.jobs.describe()) {
-      if (!waitsWithoutWorker(queue)) continue
+      if (waitWithoutWorker(queue) === undefined) continue
       this.#withoutWorker.add(topic)
       if (before.has(topic) && this.#recentRefusal(topic) === undefined)
         this.#context.environment.workerMissing(topic)

@@ -14,10 +14,14 @@ export interface FailingWorker {
   readonly lastError: string
 }
 
-/** The state of all queues of a topic. Each process counts as a worker. */
-export interface TopicJobs {
+export interface JobWait {
   readonly waitingJobs: number
   readonly oldestWaitMs: number
+}
+
+/** The state of all queues of a topic. Each process counts as a worker. */
+export interface TopicJobs extends JobWait {
+  /** 0 while the jobs of any filter wait without a worker. */
   readonly usableWorkers: number
   /** The member's name for each worker that gets few jobs because it keeps failing. */
   readonly avoidedWorkers: readonly string[]
@@ -26,8 +30,8 @@ export interface TopicJobs {
   /** The last error, if all recent jobs of a queue have failed. */
   readonly outageError?: string | undefined
   readonly hungWorkers: readonly string[]
-  /** Whether the topics of some process have not arrived yet. */
-  readonly isConnecting: boolean
+  /** The queues whose jobs wait without a worker. `isConnecting`: the topics of a process have not arrived yet. */
+  readonly withoutWorker: readonly (JobWait & { readonly isConnecting: boolean })[]
 }
 
 export class JobQueues {
@@ -95,17 +99,19 @@ export class JobQueues {
 function describeTopic(queues: Iterable<JobQueue>, now: number): TopicJobs {
   const [peers, avoided, hung] = [new Set<Peer>(), new Set<Peer>(), new Set<Peer>()]
   const failing = new Map<Peer, FailingWorker>()
-  let waitingJobs = 0
-  let oldestAt = now
-  let isConnecting = false
   let outageError: string | undefined
+  const withoutWorker = []
+  const total = { waitingJobs: 0, oldestWaitMs: 0 }
   for (const queue of queues) {
     queue.update()
-    waitingJobs += queue.waiting.length
-    oldestAt = Math.min(oldestAt, queue.waiting.oldest?.startedAt ?? now)
-    isConnecting ||= queue.isConnecting
+    const { waiting, workers, isConnecting } = queue
+    const oldestWaitMs = now - (waiting.oldest?.startedAt ?? now)
+    total.waitingJobs += waiting.length
+    total.oldestWaitMs = Math.max(total.oldestWaitMs, oldestWaitMs)
+    if (waiting.length > 0 && workers.length === 0)
+      withoutWorker.push({ waitingJobs: waiting.length, oldestWaitMs, isConnecting })
     if (queue.failing.isOutage) outageError = queue.failing.lastError
-    for (const worker of queue.workers) {
+    for (const worker of workers) {
       const { peer, health } = worker
       peers.add(peer)
       if (queue.failing.avoids(worker)) avoided.add(peer)
@@ -115,13 +121,12 @@ function describeTopic(queues: Iterable<JobQueue>, now: number): TopicJobs {
     }
   }
   return {
-    waitingJobs,
-    oldestWaitMs: now - oldestAt,
-    usableWorkers: peers.size - avoided.size,
+    ...total,
+    usableWorkers: withoutWorker.length > 0 ? 0 : peers.size - avoided.size,
     avoidedWorkers: Array.from(avoided, ({ name }) => name),
     failingWorkers: [...failing.values()],
     outageError,
     hungWorkers: Array.from(hung, ({ name }) => name),
-    isConnecting,
+    withoutWorker,
   }
 }

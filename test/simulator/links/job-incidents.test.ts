@@ -1,9 +1,12 @@
 /** What an operator sees of jobs in the log, in `doctor` and in the metrics. */
 import assert from 'node:assert/strict'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
 import type { MessageHandler, RequestAnyOptions } from 'folkmoot'
 import { type SimulatedProcess, simulate } from 'folkmoot/simulator'
 import { diagnose } from '../../../src/agent/commands/doctor.ts'
+import { folderOf } from '../../support/local.ts'
 
 type Options = RequestAnyOptions & { stream?: boolean }
 
@@ -115,6 +118,32 @@ describe('names a misspelled topic', () => {
   })
 })
 
+describe('with two filters on one topic', () => {
+  const LONG = { timeout: 600_000 }
+
+  test('names the jobs that have no worker, long before their timeout', async (t) => {
+    const { sim, workers, send, keepSending, doctor, metric, count } = await start(t, lasting(50))
+    keepSending('render', 200)
+    send('render', { ...LONG, tags: { gpu: 'large' } })
+    await sim.advance('25s')
+    assert.match(await doctor(), /^problem topic "render": no worker: 1 job.* for 2\d s\..*$/)
+    assert.equal(count(/"render" wait, but no worker/), 1)
+    assert.equal((await metric('workers.usable')).render, 0)
+    await sim.settled(workers[0].cluster.setTags({ gpu: 'large' }))
+    await sim.advance('2s')
+    assert.match(await doctor(), /^ok /)
+    assert.equal((await metric('workers.usable')).render, 1)
+  })
+
+  test('does not take the batch of one for a long wait of the other', async (t) => {
+    const { sim, send, doctor } = await start(t, lasting(60_000))
+    for (let job = 0; job < 8; job++) send('render', LONG)
+    await sim.advance('30s')
+    send('render', { ...LONG, tags: { gpu: 'large' } })
+    assert.match(await doctor(), /^warning topic "render": no worker: 1 job.* for \d s\./)
+  })
+})
+
 describe('names a failing worker', () => {
   test('until it has recovered', async (t) => {
     let isDown = true
@@ -194,16 +223,34 @@ describe('a hung handler', () => {
 })
 
 describe('reports no problem', () => {
+  test('after a long job in a thread was cancelled, since that handler has no signal', async (t) => {
+    const { sim, workers, subscriptions, send, doctor, metric, warnings } = await start(t, ignore)
+    const [worker] = workers
+    subscriptions[0].close()
+    const module = join(folderOf(t), 'render.mjs')
+    writeFileSync(module, 'export default () => new Promise((resolve) => setTimeout(resolve, 60_000))')
+    await sim.settled(worker.cluster.handle('message', 'render', { module }).ready)
+    const user = new AbortController()
+    send('render', { timeout: 600_000, signal: user.signal })
+    await sim.advance('1s')
+    user.abort()
+    await sim.advance('40s')
+    assert.equal(await doctor(worker), 'ok 0 waiting and 1 running in this process')
+    assert.equal((await metric('places.hung', worker)).render, 0)
+    assert.deepEqual(warnings, [])
+  })
+
   test('during a batch of long jobs without a timeout', async (t) => {
     const { sim, workers, send, doctor, metric, warnings } = await start(t, lasting(60_000))
     assert.equal(await doctor(workers[0]), '')
-    assert.deepEqual(await metric('places.limit', workers[0]), { other: 0, render: 2 })
+    assert.deepEqual(await metric('places.limit', workers[0]), { other: 2 })
     for (let job = 0; job < 8; job++) send('render', { timeout: Number.POSITIVE_INFINITY })
     assert.equal(await doctor(), 'ok 6 waiting and 0 running in this process')
     await sim.advance('100s')
     assert.match(await doctor(), /^warning topic "render": all busy: 4 job.*$/)
     assert.equal((await metric('jobs.waiting')).render, 4)
-    assert.equal(Math.floor((await metric('jobs.age')).render / 10_000), 10)
+    for (const name of ['jobs.age.ms', 'jobs.age'])
+      assert.equal(Math.floor((await metric(name)).render / 10_000), 10, name)
     await sim.advance('3m')
     for (const name of ['jobs.waiting', 'jobs.age', 'jobs.refused'])
       assert.equal((await metric(name)).render, 0)
@@ -256,12 +303,23 @@ describe('with many topics', () => {
     assert.deepEqual((await doctor()).match(/"."/g), ['"x"', '"y"', '"z"'])
   })
 
+  test('exports no topic of a program without jobs, since a topic can name a user', async (t) => {
+    const { sim, caller, workers } = await start(t, ignore)
+    const [{ name, cluster }] = workers
+    const topics = Array.from({ length: 60 }, (_, i) => `inbox 민준${i}@example.com`)
+    for (const topic of topics) cluster.subscribe(topic, lasting(1_000), { concurrency: 1 })
+    await sim.settled(caller.cluster.publish(topics[0], ''))
+    await sim.settled(caller.cluster.request(name, topics[1]))
+    for (const member of [cluster, caller.cluster])
+      assert.doesNotMatch(JSON.stringify(await sim.settled(member.metrics())), /example\.com/)
+  })
+
   test('keeps labels for those that get jobs, also without concurrency', async (t) => {
     const { sim, workers, send, metric } = await start(t, ignore)
     const [worker] = workers
     worker.cluster.subscribe('news', ignore)
     for (let i = 0; i < 200; i++) worker.cluster.subscribe(`room ${i}`, ignore, { concurrency: 1 })
-    assert.equal((await metric('places.limit', worker)).other, 151)
+    assert.equal((await metric('places.limit', worker)).other, 202)
     worker.cluster.subscribe('late', lasting(3_000))
     send('late')
     await sim.advance('1s')

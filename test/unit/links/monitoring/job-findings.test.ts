@@ -10,17 +10,30 @@ const IDLE: TopicJobs = {
   avoidedWorkers: [],
   failingWorkers: [],
   hungWorkers: [],
-  isConnecting: false,
+  withoutWorker: [],
 }
 
 const about = (queue: Partial<TopicJobs>) => findingsOf({ topic: 't', queue: { ...IDLE, ...queue } }, 0)
 
 test('misses no worker while no job waits, or during the first 10 s of opening links', () => {
   assert.deepEqual(about({}), [])
-  assert.deepEqual(about({ waitingJobs: 1, isConnecting: true, oldestWaitMs: 9_999 }), [])
-  const [{ cause, level }] = about({ waitingJobs: 1, isConnecting: true, oldestWaitMs: 10_000 })
+  const connecting = (oldestWaitMs: number) =>
+    about({ withoutWorker: [{ waitingJobs: 1, isConnecting: true, oldestWaitMs }] })
+  assert.deepEqual(connecting(9_999), [])
+  const [{ cause, level }] = connecting(10_000)
   assert.equal(cause, 'no worker')
   assert.equal(level, 'problem')
+})
+
+test('judges two filters without a worker by the longer wait', () => {
+  const withoutWorker = [1, 12, 2].map((n) => ({
+    waitingJobs: n,
+    oldestWaitMs: n * 1_000,
+    isConnecting: false,
+  }))
+  const [{ level, text }] = about({ withoutWorker })
+  assert.equal(level, 'problem')
+  assert.match(text, /^12 job\(s\) wait, the oldest for 12 s/)
 })
 
 test('judges failing workers by the worst one', () => {
