@@ -277,7 +277,7 @@ for (const [what, handlers] of Object.entries({
 }))
   for (const [count, everyMs] of [
     [600, 50],
-    [12, 20_000],
+    [15, 20_000],
   ])
     test(`if ${what}, ${count} jobs that are ${everyMs} ms apart cause one warning, which names no worker`, async (t) => {
       const { call, play, warnings } = await service(t, 64, handlers)

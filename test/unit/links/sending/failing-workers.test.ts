@@ -127,11 +127,11 @@ test('after a standstill, an avoided worker gets a job at each tick', () => {
   assert.equal(standstillMs(40_000), TICK_MS)
 })
 
-test('an avoided worker is reported once, if it fails again after ten successes of the others', () => {
+test('an avoided worker is reported once, if it fails again after twelve successes of the others', () => {
   const { workers, warnings, fail, succeed } = scene()
   succeed(1, 100)
   fail(0, 5)
-  succeed(1, 9)
+  succeed(1, 11)
   fail(0)
   succeed(2)
   assert.deepEqual(warnings, [])
@@ -143,11 +143,11 @@ test('an avoided worker is reported once, if it fails again after ten successes 
 test('a worker is not reported while the others fail jobs too, unless they are avoided', () => {
   const { warnings, fail, succeed } = scene()
   fail(0, 5)
-  succeed(2, 10)
+  succeed(2, 12)
   fail(1, 5)
   fail(0)
   assert.deepEqual(warnings, [])
-  succeed(2, 10)
+  succeed(2, 12)
   fail(1)
   fail(0)
   assert.deepEqual(warnings, ['worker 1', 'worker 0'])
@@ -157,7 +157,7 @@ test('a worker is failing until it succeeds, or until the others have its strike
   for (const end of ['a success', 'common strikes']) {
     const { workers, fail, succeed } = scene()
     fail(0, 5)
-    succeed(1, 10)
+    succeed(1, 12)
     fail(0)
     if (end === 'a success') succeed(0)
     else for (const index of [1, 2]) fail(index, 2)
@@ -165,9 +165,9 @@ test('a worker is failing until it succeeds, or until the others have its strike
   }
 })
 
-test('ten failures that are a tick apart are an outage, until any job succeeds', () => {
+test('twelve failures that are a tick apart are an outage, until any job succeeds', () => {
   const { rule, warnings, fail, succeed } = scene()
-  for (let i = 0; i < 9; i++) fail(i % 3, 100, 5)
+  for (let i = 0; i < 11; i++) fail(i % 3, 100, 5)
   assert.equal(rule.isOutage, false)
   fail(0, 1, TICK_MS)
   assert.equal(rule.isOutage, true)
