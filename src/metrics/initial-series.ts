@@ -38,6 +38,7 @@ const COUNTERS: Readonly<Record<ActorName | 'main', readonly MetricName[]>> = {
   dispatch: [],
   main: [
     'links.messages.gaps',
+    'links.requests.sent',
     'links.responses.dropped',
     'links.topic.jobs.refused{topic=other}',
     ...REFUSALS.map((reason): MetricName => `links.requests.refused{reason=${reason}}`),

@@ -52,7 +52,7 @@ export class JobMetrics {
         add('jobs.waiting', queue.waitingJobs)
         add('jobs.age', Math.round(queue.oldestWaitMs), Math.max)
         add('workers.usable', queue.usableWorkers)
-        add('workers.avoided', queue.avoidedWorkers.length)
+        add('workers.avoided', queue.failingWorkers.length)
       }
       if (places === undefined) continue
       add('places.taken', places.taken)

@@ -131,7 +131,7 @@ function summaryOf(state: JobTopic, now: number): JobSummary {
           waitingJobs: queue.waitingJobs,
           oldestWaitMs: Math.round(queue.oldestWaitMs),
           usableWorkers: queue.usableWorkers,
-          avoidedWorkers: queue.avoidedWorkers.length,
+          avoidedWorkers: queue.failingWorkers.length,
         }
       : null,
     places: places

@@ -23,9 +23,7 @@ export interface JobWait {
 export interface TopicJobs extends JobWait {
   /** 0 while the jobs of any filter wait without a worker. */
   readonly usableWorkers: number
-  /** The member's name for each worker that gets few jobs because it keeps failing. */
-  readonly avoidedWorkers: readonly string[]
-  /** Those of them that fail jobs while the others succeed. */
+  /** The avoided workers that fail jobs while the others succeed. Invalid jobs can make a queue avoid others too. */
   readonly failingWorkers: readonly FailingWorker[]
   /** The last error, if all recent jobs of a queue have failed. */
   readonly outageError?: string | undefined
@@ -97,7 +95,7 @@ export class JobQueues {
 }
 
 function describeTopic(queues: Iterable<JobQueue>, now: number): TopicJobs {
-  const [peers, avoided, hung] = [new Set<Peer>(), new Set<Peer>(), new Set<Peer>()]
+  const [peers, hung] = [new Set<Peer>(), new Set<Peer>()]
   const failing = new Map<Peer, FailingWorker>()
   let outageError: string | undefined
   const withoutWorker = []
@@ -114,7 +112,6 @@ function describeTopic(queues: Iterable<JobQueue>, now: number): TopicJobs {
     for (const worker of workers) {
       const { peer, health } = worker
       peers.add(peer)
-      if (queue.failing.avoids(worker)) avoided.add(peer)
       if (worker.isHung) hung.add(peer)
       if (health.isFailing)
         failing.set(peer, { name: peer.name, failures: health.failuresInRow, lastError: health.lastError })
@@ -122,8 +119,7 @@ function describeTopic(queues: Iterable<JobQueue>, now: number): TopicJobs {
   }
   return {
     ...total,
-    usableWorkers: withoutWorker.length > 0 ? 0 : peers.size - avoided.size,
-    avoidedWorkers: Array.from(avoided, ({ name }) => name),
+    usableWorkers: withoutWorker.length > 0 ? 0 : peers.size - failing.size,
     failingWorkers: [...failing.values()],
     outageError,
     hungWorkers: Array.from(hung, ({ name }) => name),

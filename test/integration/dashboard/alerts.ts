@@ -18,12 +18,7 @@ export const ALERTS = rowsOf(section)
 
 export type Expectation = [minute: number, expr: string, holds: boolean]
 
-/** The scrapes are a minute apart. An expression holds if it has a result. */
-export function evaluate(
-  t: TestContext,
-  scrapes: readonly string[],
-  expectations: readonly Expectation[],
-): void {
+function runPromtool(t: TestContext, scrapes: readonly string[], checks: readonly object[]) {
   const series = new Map<string, string[]>()
   for (const [minute, scrape] of scrapes.entries())
     for (const [, name, value] of scrape.matchAll(/^(\w.*) (\S+)$/gm))
@@ -31,18 +26,48 @@ export function evaluate(
   const rules = ALERTS.map(({ problem, expr }) => ({ alert: 'Folkmoot', expr, labels: { problem } }))
   const cases = {
     interval: '1m',
-    input_series: [...series].map(([name, values]) => ({ series: name, values: values.join(' ') })),
-    promql_expr_test: expectations.map(([minute, expr, holds]) => ({
-      expr: `group(${expr}) or vector(0)`,
-      eval_time: `${minute}m`,
-      exp_samples: [{ labels: '{}', value: Number(holds) }],
+    // Prometheus marks a series as stale when a scrape no longer has it.
+    input_series: [...series].map(([name, values]) => ({
+      series: name,
+      values: values.join(' ').replaceAll(/(?<=\d )_/g, 'stale'),
     })),
+    promql_expr_test: checks,
   }
   const cwd = folderOf(t)
   writeFileSync(join(cwd, 'rules.json'), JSON.stringify({ groups: [{ name: 'folkmoot', rules }] }))
   writeFileSync(join(cwd, 'test.json'), JSON.stringify({ rule_files: ['rules.json'], tests: [cases] }))
   const { status, stdout, stderr } = spawnSync('promtool', ['test', 'rules', 'test.json'], { cwd })
-  assert.equal(status, 0, `${stdout}${stderr}`)
+  return { status, output: `${stdout}${stderr}` }
+}
+
+/** The scrapes are a minute apart. An expression holds if it has a result. */
+export function evaluate(
+  t: TestContext,
+  scrapes: readonly string[],
+  expectations: readonly Expectation[],
+): void {
+  const checks = expectations.map(([minute, expr, holds]) => ({
+    expr: `group(${expr}) or vector(0)`,
+    eval_time: `${minute}m`,
+    exp_samples: [{ labels: '{}', value: Number(holds) }],
+  }))
+  const { status, output } = runPromtool(t, scrapes, checks)
+  assert.equal(status, 0, output)
+}
+
+/** The problems whose alerts fire at each scrape, without the targets of their links. */
+export function firingAlerts(t: TestContext, scrapes: readonly string[]): string[][] {
+  // promtool prints a result only if it is unexpected, so each result has a sample, and none is expected.
+  const expr = 'group by (problem) (ALERTS) or vector(0)'
+  const checks = scrapes.map((_, minute) => ({ expr, eval_time: `${minute}m`, exp_samples: [] }))
+  const { output } = runPromtool(t, scrapes, checks)
+  const results = output.match(/^ +got: .*/gm) ?? []
+  assert.equal(results.length, scrapes.length, output)
+  return results.map((result) =>
+    Array.from(result.matchAll(/problem="([^"]+)"/g), ([, problem]) =>
+      problem.replaceAll(/\[(.*?)\]\(.*?\)/g, '$1'),
+    ),
+  )
 }
 
 export async function scraperOf(cluster: Cluster): Promise<() => Promise<string>> {

@@ -222,7 +222,31 @@ describe('a hung handler', () => {
   })
 })
 
+test('a job that maxWait refuses while its link opens does not claim that no worker subscribes', async (t) => {
+  const { sim, caller, doctor, count } = await start(t, ignore)
+  sim.weather = { delay: [20, 20] }
+  const job = caller.cluster.requestAny('render', '', { maxWait: 20 })
+  await sim.settled(assert.rejects(job, { reason: 'no-subscriber', message: /link .* was still opening/ }))
+  await sim.advance('1s')
+  assert.equal(count(/no worker subscribes/), 0)
+  assert.doesNotMatch(await doctor(), /no worker/)
+})
+
 describe('reports no problem', () => {
+  test('after an invalid job was tried many times at the only free worker', async (t) => {
+    const work: MessageHandler = (message) => (message.text() === 'invalid' ? fail() : lasting(60_000)())
+    const { sim, caller, workers, doctor, metric, warnings } = await start(t, work, work)
+    for (let place = 0; place < 2; place++)
+      caller.cluster.request(workers[0].name, 'render', '', { timeout: 100_000 }).catch(ignore)
+    await sim.advance('1s')
+    for (let attempt = 0; attempt < 7; attempt++)
+      await sim.settled(assert.rejects(caller.cluster.requestAny('render', 'invalid'), { reason: 'threw' }))
+    assert.equal((await metric('workers.avoided')).render, 0)
+    assert.equal((await metric('workers.usable')).render, 2)
+    assert.match(await doctor(), /^ok /)
+    assert.deepEqual(warnings, [])
+  })
+
   test('after a long job in a thread was cancelled, since that handler has no signal', async (t) => {
     const { sim, workers, subscriptions, send, doctor, metric, warnings } = await start(t, ignore)
     const [worker] = workers

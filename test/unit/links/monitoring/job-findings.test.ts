@@ -7,7 +7,6 @@ const IDLE: TopicJobs = {
   waitingJobs: 0,
   oldestWaitMs: 0,
   usableWorkers: 0,
-  avoidedWorkers: [],
   failingWorkers: [],
   hungWorkers: [],
   withoutWorker: [],
