@@ -107,6 +107,7 @@ export function configure(flags: Flags, files: ConfigFiles, hostName: string): A
   const nodeName = layer.text('node_name') || hostName
   const compression = !flags.isSet('disable-compression')
   const cluster = clusterOptions(layer, { nodeName, tags, bind, compression, notices })
+  notices.push(...emptyFlagWarnings(flags, cluster))
   if (layer.isSet('rejoin_after_leave') && layer.text('snapshot_path') === '') {
     notices.push("Warning: 'RejoinAfterLeave' enabled without snapshot file")
   }
@@ -157,6 +158,23 @@ export function changesNeedingRestart(running: AgentConfig, reloaded: AgentConfi
     .filter(isSetting)
     .filter((name) => !RELOADED_SETTINGS.includes(name) && name !== 'enable_compression')
     .filter((name) => running.settings.differsFrom(reloaded.settings, name))
+}
+
+/**
+ * As in Serf, an empty flag counts as absent, since scripts pass optional settings in that way. But a
+ * variable that is unset by mistake must not silently remove the protection of the cluster.
+ */
+function emptyFlagWarnings(flags: Flags, { encryptionKeys, keyringFile, label }: ClusterOptions): string[] {
+  const warn = (flag: string, effect: string) =>
+    flags.has(flag)
+      ? [`Warning: -${flag} is empty, so this member ${effect}. Omit the flag if that is intended`]
+      : []
+  const keyFlags =
+    encryptionKeys === undefined && keyringFile === undefined ? ['encrypt', 'keyring-file'] : []
+  return [
+    ...keyFlags.flatMap((flag) => warn(flag, 'does not encrypt its traffic')),
+    ...(label === undefined ? warn('label', 'has no label') : []),
+  ]
 }
 
 function wrongLevel(given: string): string {

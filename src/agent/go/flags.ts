@@ -4,7 +4,8 @@
  * not a flag. Errors have Go's wording, since scripts compare them.
  *
  * Unlike in Go, a flag is never taken for the value of the flag before it. That happens when a
- * shell variable is empty, as in `-install $KEY -rpc-addr=ADDRESS`.
+ * shell variable is empty, as in `-install $KEY -rpc-addr=ADDRESS`. In quotes, such a variable is an
+ * empty argument, which may not end the parsing before a flag: that flag would silently have its default.
  */
 import { parseDuration } from '../../util/durations.ts'
 
@@ -88,6 +89,7 @@ export function parseFlags(
   for (; at < args.length; at++) {
     const arg = args[at]
     if (arg.length < 2 || !arg.startsWith('-')) {
+      if (arg === '' && !hasTrailingFlags) assertNoFlagIn(args.slice(at), specs)
       if (!hasTrailingFlags) break
       words.push(arg)
       continue
@@ -113,8 +115,18 @@ export function parseFlags(
   return new Flags(flags, [...words, ...args.slice(at)])
 }
 
+/** Undefined if the argument does not look like a flag. */
+function flagNameOf(arg: string): string | undefined {
+  return /^--?([^=]*)/.exec(arg)?.[1]
+}
+
+function assertNoFlagIn(args: readonly string[], specs: FlagSpecs): void {
+  const ignored = args.map(flagNameOf).find((name) => name !== undefined && Object.hasOwn(specs, name))
+  if (ignored !== undefined) throw new FlagError(`an empty argument ends the flags before -${ignored}`)
+}
+
 function canBeValue(arg: string, { isKey }: FlagSpec, specs: FlagSpecs): boolean {
-  const name = /^--?([^=]*)/.exec(arg)?.[1]
+  const name = flagNameOf(arg)
   return name === undefined || !(isKey || Object.hasOwn(specs, name))
 }
 

@@ -7,12 +7,19 @@ import {
   type CliEnvironment,
   type Command,
   FORMAT_FLAG,
+  formatOf,
   RPC_FLAGS,
   report,
   withAgent,
 } from '../command.ts'
 
 const FLAGS = { ...RPC_FLAGS, format: FORMAT_FLAG }
+
+/** Like `withAgent`. An invalid format must not be noticed only after the cluster has changed. */
+const change: typeof withAgent = (flags, environment, use) => {
+  formatOf(flags)
+  return withAgent(flags, environment, use)
+}
 
 export const join: Command = {
   summary: 'Join a cluster',
@@ -24,7 +31,7 @@ export const join: Command = {
     if (flags.args.length === 0)
       throw new UsageError('At least one address to join must be specified.', { showHelp: true })
     const request = { existing: [...flags.args], replay: flags.isSet('replay') }
-    return withAgent(flags, environment, async (client) => {
+    return change(flags, environment, async (client) => {
       const joined = await attempt('Error joining the cluster', client.call('join', request))
       const text = `Successfully joined cluster by contacting ${joined} nodes.`
       report(flags, environment, text, { joined })
@@ -40,7 +47,7 @@ export const leave: Command = {
   examples: ['leave'],
   flags: FLAGS,
   async run(flags, environment) {
-    return withAgent(flags, environment, async (client) => {
+    return change(flags, environment, async (client) => {
       await attempt('Error leaving', client.call('leave'))
       report(flags, environment, 'Graceful leave complete', { left: true })
       return 0
@@ -56,10 +63,10 @@ export const forceLeave: Command = {
   examples: ['force-leave web-3', 'force-leave -prune web-3'],
   flags: { ...FLAGS, prune: { kind: 'bool', help: 'remove the member from all member lists' } },
   async run(flags, environment) {
-    if (flags.args.length !== 1)
+    if (flags.args.length !== 1 || flags.args[0] === '')
       throw new UsageError('A node name must be specified to force leave.', { showHelp: true })
     const request = { node: flags.args[0], prune: flags.isSet('prune') }
-    return withAgent(flags, environment, async (client) => {
+    return change(flags, environment, async (client) => {
       await attempt('Error force leaving', client.call('force-leave', request))
       report(flags, environment, '', { node: request.node, pruned: request.prune })
       return 0
@@ -79,7 +86,7 @@ export const tags: Command = {
   },
   async run(flags, environment) {
     if (!flags.has('set') && !flags.has('delete')) throw new UsageError('', { showHelp: true })
-    return withAgent(flags, environment, async (client) => {
+    return change(flags, environment, async (client) => {
       const deleteTags = flags.has('delete') ? [...flags.texts('delete')] : null
       const request = { tags: tagsOf(flags.texts('set')), deleteTags }
       await attempt('Error setting tags', client.call('tags', request))
@@ -104,7 +111,7 @@ export const event: Command = {
   async run(flags, environment) {
     const [name, payload] = namedPayload('event', flags, environment)
     const coalesce = flags.isSet('coalesce', true)
-    return withAgent(flags, environment, async (client) => {
+    return change(flags, environment, async (client) => {
       await attempt('Error sending event', client.call('event', { name, payload, coalesce }))
       const text = `Event '${name}' dispatched! Coalescing enabled: ${coalesce}`
       report(flags, environment, text, { name, coalesce })
@@ -122,7 +129,7 @@ export function namedPayload(
   { args }: Flags,
   environment: CliEnvironment,
 ): [string, Uint8Array | null] {
-  if (args.length === 0)
+  if (args.length === 0 || args[0] === '')
     throw new UsageError(`${what === 'event' ? 'An' : 'A'} ${what} name must be specified.`, {
       showHelp: true,
     })

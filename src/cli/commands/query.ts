@@ -39,6 +39,12 @@ export const query: Command = {
   },
   async run(flags, environment) {
     const filterTags = tagsOf(flags.texts('tag'))
+    // An empty expression matches every value, so the query would run on all members.
+    for (const [tag, expression] of Object.entries(filterTags))
+      if (expression === '')
+        throw new UsageError(
+          `-tag ${tag}= would select every member. If that is intended, write '${tag}=.*'.`,
+        )
     const [name, payload] = namedPayload('query', flags, environment)
     const relayFactor = flags.int('relay-factor', 0)
     if (relayFactor < 0 || relayFactor > 255) throw new UsageError('Relay factor must be between 0 and 255')

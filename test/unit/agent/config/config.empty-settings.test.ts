@@ -49,3 +49,17 @@ test('takes null in lists and tags for an empty text', () => {
     rack: '',
   })
 })
+
+test('warns of an empty flag that leaves the member without a key or a label', () => {
+  const key = Buffer.alloc(32, 1).toString('base64')
+  const cases: [string[], object, RegExp][] = [
+    [['-encrypt='], {}, /^Warning: -encrypt is empty, so this member does not encrypt[^\n]*$/],
+    [['-keyring-file='], {}, /^Warning: -keyring-file is empty, so this member does not encrypt[^\n]*$/],
+    [['-label='], {}, /^Warning: -label is empty, so this member has no label[^\n]*$/],
+    [['-encrypt=', '-keyring-file=/keys'], {}, /^$/],
+    [['-keyring-file=', '-label='], { encrypt_key: key, label: 'web' }, /^$/],
+    [[], { encrypt_key: '', label: '' }, /^$/],
+  ]
+  for (const [args, file, notices] of cases)
+    assert.match(config(args, JSON.stringify(file)).notices.join('\n'), notices)
+})
