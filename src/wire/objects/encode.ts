@@ -24,7 +24,7 @@ import type { SerfTree, Tree } from './types.ts'
 export type EncodeOptions = Pick<DecodeOptions, 'keys' | 'label'>
 
 const MAX_PARTS = 255
-const MAX_FRAGMENT_BYTES = 65_535
+const MAX_PART_BYTES = 65_535
 const NONCE_BYTES = 12
 const TYPES = new Map(Object.entries(MESSAGE_NAMES).map(([type, name]) => [name, Number(type)]))
 const SERF_TYPES = new Map([...SERF_NAMES].map(([type, name]) => [name, type]))
@@ -130,7 +130,7 @@ function compound(parts: readonly Uint8Array[]): Uint8Array {
   head[0] = MESSAGE.compound
   head[1] = parts.length
   for (const [i, { length }] of parts.entries()) {
-    if (length > MAX_FRAGMENT_BYTES) throw wrong(`parts[${i}]`, length, `at most ${MAX_FRAGMENT_BYTES} bytes`)
+    if (length > MAX_PART_BYTES) throw wrong(`parts[${i}]`, length, `at most ${MAX_PART_BYTES} bytes`)
     head[2 + 2 * i] = length >> 8
     head[3 + 2 * i] = length & 255
   }
