@@ -5,6 +5,7 @@
 import { Packr } from 'msgpackr'
 import { InvalidArgument } from '../errors/errors.ts'
 import { MessageTooLarge } from '../errors/links.ts'
+import { PlainDecoder } from '../wire/msgpack/plain-decoder.ts'
 import { Reader } from '../wire/msgpack/reader.ts'
 import { correct, isExactKey, substitute } from './corrections.ts'
 import { ID_BYTES, isOperation, isRecord, isWireMessage, type WireMessage } from './protocol.ts'
@@ -20,7 +21,8 @@ const MEMORY = { maxBytes: 64 * MiB, objectBytes: 64, primitiveBytes: 16 } as co
 /** A buffer up to this size is kept for the next message. */
 const MAX_SCRATCH_BYTES = MiB
 
-const packr = new Packr({ useRecords: false, encodeUndefinedAsNil: true, copyBuffers: true })
+const packr = new Packr({ useRecords: false, encodeUndefinedAsNil: true })
+const decoder = new PlainDecoder({ mapsAsObjects: true, copyBuffers: true }, MAX_DEPTH + 1)
 const reader = new Reader()
 let scratch = Buffer.alloc(0)
 
@@ -59,13 +61,9 @@ export function senderOf(payload: Uint8Array): string {
  */
 export function decode(payload: Uint8Array): { message: WireMessage; text: string } {
   const body = bufferOf(payload).subarray(ID_BYTES)
-  // msgpackr trusts every length, and compiles code for some extensions. This check rejects both.
-  reader.reset(body).skip('timestamps', MAX_DEPTH + 1)
-  const packed = body.subarray(0, reader.at)
-  const text = body.toString(undefined, reader.at)
-  reader.release()
-  validateMemory(packed)
-  let message: unknown = packr.unpack(packed)
+  const { value, length } = decoder.decodeFirst(body, validateMemory)
+  const text = body.toString(undefined, length)
+  let message = value
   if (isRecord(message) && typeof message.corrections === 'string')
     message = correct(message, JSON.parse(counted(message.corrections, { jsonLength: 0 })))
   if (isRecord(message) && message.hasJson === true) parseJson(message, 1, { jsonLength: 0 })

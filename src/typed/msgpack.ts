@@ -4,10 +4,10 @@
  * also carries bytes (Uint8Array) and dates.
  */
 import { Packr } from 'msgpackr'
-import { Reader } from '../wire/msgpack/reader.ts'
+import { PlainDecoder } from '../wire/msgpack/plain-decoder.ts'
 import type { Codec } from './codec.ts'
 
-const options = {
+const packr = new Packr({
   useRecords: false,
   // A small map then begins with one byte instead of three.
   variableMapSize: true,
@@ -15,21 +15,16 @@ const options = {
   onInvalidDate: () => {
     throw new RangeError('MessagePack cannot encode an invalid date')
   },
-}
+})
 // Go writes an int64 in eight bytes. With `auto` it is read as a number, or as a bigint if a number
-// is not exact. The types of msgpackr lack `auto`.
-const packr = Object.assign(new Packr(options), { int64AsType: 'auto' })
+// is not exact.
+const decoder = new PlainDecoder({ mapsAsObjects: true, int64AsType: 'auto' })
 
 /** A MessagePack codec for objects, arrays, strings, numbers, booleans, null, bytes and dates. */
 export const msgpack: Codec = {
   // A copy, since msgpackr reuses its buffer.
   encode: (value) => new Uint8Array(packr.pack(plain(value))),
-  decode: (payload) => {
-    // Any member can send these bytes. msgpackr allocates memory for any length in them, and
-    // compiles code for some of its extensions. This check prevents both.
-    new Reader().reset(payload).skip('timestamps')
-    return packr.unpack(payload)
-  },
+  decode: (payload) => decoder.decode(payload),
 }
 
 /**

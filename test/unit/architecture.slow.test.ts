@@ -325,6 +325,7 @@ const SHARED = new Set([
   'MEMBER_EVENTS',
   'Writer',
   'Scanner',
+  'PlainDecoder',
   'Malformed',
   'UNFINISHED',
   'DropOldestQueue',
@@ -445,6 +446,16 @@ test('finds no any and no assertion, and casts in src/wire alone', () => {
   enforce(trustsItsTypes, typed, 'function f(x: any) {}')
   enforce(trustsItsTypes, typed, 'const x = y as string')
   enforce(trustsItsTypes, typed, 'const x = y!')
+})
+
+test('finds only one place where msgpackr decodes', () => {
+  const decodesNothing: Rule = ({ path, tree }) =>
+    /from 'msgpackr/.test(tree.text) &&
+    /\bUnpackr\b|\bDecoder\b|\bunpack|\bpackr\.decode\b|\bdecode\b.*'msgpackr/.test(tree.text)
+      ? [`${path} must decode with PlainDecoder`]
+      : []
+  const others = library.filter(({ path }) => path !== 'src/wire/msgpack/plain-decoder.ts')
+  enforce(decodesNothing, others, "import { Packr } from 'msgpackr'\nnew Packr().unpack(bytes)")
 })
 
 test('finds limits named MAX_ or MIN_', () => {

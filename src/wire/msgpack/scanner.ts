@@ -26,6 +26,10 @@ export const UNFINISHED = 'bytes end too soon'
 
 export const TRUNCATED = new Malformed(UNFINISHED)
 export const WRONG_TYPE = new Malformed('another type than expected')
+const TOO_DEEP = new Malformed('values nested too deep')
+
+/** Deepest nesting that `skip` follows; legal messages have four levels. */
+const MAX_DEPTH = 32
 
 /** Lengths of the values with type bytes ca to d8: floats, numbers and short extensions. */
 const FIXED_LENGTHS = [4, 8, 1, 2, 4, 8, 1, 2, 4, 8, 2, 3, 5, 9, 17]
@@ -40,6 +44,25 @@ export class Scanner {
     this.at = at
     this.end = end
     return this
+  }
+
+  /** Skips one value of any kind, without recursion. */
+  skip(maxDepth = MAX_DEPTH): void {
+    // Values left in the innermost list or map, and in those around it.
+    let left = 1
+    const around: number[] = []
+    while (left > 0 || around.length > 0) {
+      if (left === 0) {
+        left = around.pop() ?? 0
+        continue
+      }
+      left -= 1
+      const inside = this.skipOne()
+      if (inside === 0) continue
+      if (around.length + 1 >= maxDepth) throw TOO_DEEP
+      around.push(left)
+      left = inside
+    }
   }
 
   /** Skips one header or simple value, and returns how many values it contains. */

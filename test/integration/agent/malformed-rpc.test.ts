@@ -6,9 +6,11 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { before, describe, test } from 'node:test'
+import { serveAgent } from 'folkmoot/agent'
 import { Packr } from 'msgpackr'
 import { RpcReader } from '../../../src/agent/rpc/reader.ts'
 import { eventually } from '../../support/eventually.ts'
+import { tolerantMember } from '../../support/members.ts'
 import { type Program, SerfAgent, withoutSerf } from '../../support/processes/serf-agent.ts'
 import { suiteScope } from '../../support/suite-scope.ts'
 import { folkmootAt } from '../cli/in-process.ts'
@@ -26,7 +28,7 @@ interface Answers {
  * Sends bytes after a handshake, and reads until the agent hangs up or has answered the request
  * with the number `last`.
  */
-async function exchange(agent: SerfAgent, bytes: Uint8Array, last: number): Promise<Answers> {
+async function exchange(agent: Pick<SerfAgent, 'rpc'>, bytes: Uint8Array, last: number): Promise<Answers> {
   const [host, port] = agent.rpc.split(':')
   const socket = connect({ host, port: Number(port) })
   const reader = new RpcReader(1 << 20)
@@ -157,4 +159,16 @@ describe('invalid bodies', { skip: withoutSerf }, () => {
       assert.match(stdout, /^n1 .* alive/)
     }
   })
+})
+
+test('hangs up at an extension of msgpackr, before it checks the token', async (t) => {
+  const agent = await serveAgent(await tolerantMember(t), { address: '127.0.0.1:0', token: 'secret' })
+  t.after(() => agent.close())
+  const request = (Extra: unknown) => pack({ Command: 'members', Seq: 2, Extra })
+  const plain = await exchange({ rpc: agent.address }, request(null), 2)
+  assert.deepEqual(plain.errors, ['', 'Authentication required'])
+  // msgpackr writes undefined as an extension of its own.
+  const extended = await exchange({ rpc: agent.address }, request(undefined), 2)
+  assert.ok(extended.isClosed)
+  assert.ok(!extended.errors.includes('Authentication required'))
 })
