@@ -9,6 +9,7 @@ import { pathToFileURL } from 'node:url'
 import { modulePath } from '../../support/checkout.ts'
 import { IS_RELEASE } from '../../support/scale.ts'
 import { END_OF_FILE } from './cpu-meter.ts'
+import { OWN_NETWORK } from './isolation.ts'
 import { FORM, type Result } from './results.ts'
 import { stageOf } from './stages.ts'
 
@@ -25,6 +26,8 @@ export interface BatchOptions {
   timeoutMs: number
   /** Whether the name `folkmoot` leads to `lib/`, also in child processes. */
   usesBundle: boolean
+  /** Whether the process starts in a network namespace of its own. */
+  hasOwnNetwork: boolean
   /** The titles of tests that may fail, with the reasons. */
   outdated: ReadonlyMap<string, string>
 }
@@ -72,13 +75,13 @@ function writeEntry({ modules }: Batch, folder: string, cpuFile: string): string
 let lastStart: Promise<void> = Promise.resolve()
 
 /**
- * Node.js 20 and 22 ignore the option `env` of `run()`. So the processes start one at a time, and this
- * process has the variable until it has created the child.
+ * `run()` has no option for the program, and Node.js 20 and 22 ignore its option `env`. So the processes
+ * start one at a time, and this process has the child's settings until it has created the child.
  */
 async function start(
   entry: string,
   signal: AbortSignal,
-  usesBundle: boolean,
+  { usesBundle, hasOwnNetwork }: BatchOptions,
 ): Promise<ReturnType<typeof run>> {
   const previousStart = lastStart
   let onStarted = (): void => {}
@@ -88,8 +91,14 @@ async function start(
   await previousStart
   const original = process.env.NODE_OPTIONS
   if (usesBundle) process.env.NODE_OPTIONS = `${original ?? ''} --conditions=bundle`
+  const node = process.execPath
+  if (hasOwnNetwork) {
+    process.env.TEST_NODE = node
+    process.execPath = OWN_NETWORK
+  }
   subscribe('child_process', function restore() {
     queueMicrotask(() => unsubscribe('child_process', restore))
+    process.execPath = node
     if (original === undefined) delete process.env.NODE_OPTIONS
     else process.env.NODE_OPTIONS = original
     onStarted()
@@ -113,7 +122,7 @@ export async function runBatch(
     () => timeout.abort(new Error(`timeout of ${options.timeoutMs} ms`)),
     options.timeoutMs,
   )
-  const events = await start(writeEntry(batch, folder, cpuFile), timeout.signal, options.usesBundle)
+  const events = await start(writeEntry(batch, folder, cpuFile), timeout.signal, options)
   events.on('test:pass', ({ details, skip, name: title }) => {
     if (skip) result.skips.push(skip === true ? `no reason given in ${name}` : skip)
     else if (details.type !== 'suite' && title !== END_OF_FILE) result.passed++

@@ -31,5 +31,3 @@ await Promise.all([
   IS_RELEASE && frameworks(),
 ])
 for (const release of TESTED_RELEASES) releasedFolder(release)
-// Every run has tests beside this release, which lacks jobs, streams and recalls.
-releasedFolder('1.0.0')

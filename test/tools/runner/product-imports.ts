@@ -2,15 +2,17 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join, relative, resolve, sep } from 'node:path'
 
+const PRODUCT = /^(src|workers)\//
+
 /**
- * Includes the imports of the test's helpers, and of the programs that it names with `new URL()`.
- * The paths are relative to `dist`, with forward slashes.
+ * The test, its helpers, the programs that they name with `new URL()`, and the product's modules that
+ * any of them imports. The paths are relative to `dist`, with forward slashes.
  */
-export function productImportsOf(module: string, dist: string, seen = new Set<string>()): string[] {
+export function modulesOf(module: string, dist: string, seen = new Set<string>()): string[] {
   if (seen.has(module)) return []
   seen.add(module)
   const path = relative(dist, module).replaceAll(sep, '/')
-  if (/^(src|workers)\//.test(path)) return [path]
+  if (PRODUCT.test(path)) return [path]
   const code = readFileSync(module, 'utf8')
   const targetsOf = (pattern: RegExp): string[] =>
     [...code.matchAll(pattern)].map(([, specifier]) => resolve(dirname(module), specifier))
@@ -18,7 +20,11 @@ export function productImportsOf(module: string, dist: string, seen = new Set<st
   const programs = targetsOf(/new URL\("([^"]+\.js)", import\.meta\.url\)/g).filter(
     (program) => program.startsWith(join(dist, 'test')) && existsSync(program),
   )
-  return [...imports, ...programs].flatMap((next) => productImportsOf(next, dist, seen))
+  return [path, ...[...imports, ...programs].flatMap((next) => modulesOf(next, dist, seen))]
+}
+
+export function productImportsOf(module: string, dist: string): string[] {
+  return modulesOf(module, dist).filter((path) => PRODUCT.test(path))
 }
 
 /**
@@ -30,7 +36,7 @@ export function removedImportsOf(module: string, dist: string): string[] {
   return [...imports].flatMap(([, names, specifier]) => {
     const target = resolve(dirname(module), specifier)
     const path = relative(dist, target).replaceAll(sep, '/')
-    if (!/^(src|workers)\//.test(path) || path.endsWith('/index.js')) return []
+    if (!PRODUCT.test(path) || path.endsWith('/index.js')) return []
     if (!existsSync(target)) return [path]
     const list = /^export \{ (.*) \};$/m.exec(readFileSync(target, 'utf8'))?.[1] ?? ''
     const exported = list.split(', ').map((name) => name.split(' as ').at(-1))

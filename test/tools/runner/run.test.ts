@@ -30,7 +30,7 @@ async function runBodies(t: TestContext, bodies: Record<string, string>, usesBun
     writeFileSync(path, `require('node:test')('${name}', () => { ${bodies[name]} })`)
   const { result } = await runBatch(
     { name: 'batch', modules },
-    { timeoutMs: 120_000, usesBundle, outdated: new Map() },
+    { timeoutMs: 120_000, usesBundle, hasOwnNetwork: false, outdated: new Map() },
   )
   return result
 }

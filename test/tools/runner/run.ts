@@ -10,10 +10,11 @@ import { chmodSync, mkdtempSync, readdirSync, rmdirSync, rmSync } from 'node:fs'
 import { availableParallelism, cpus, tmpdir } from 'node:os'
 import { join, sep } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { checkout } from '../../support/checkout.ts'
+import { checkout, modulePath } from '../../support/checkout.ts'
 import { IS_CI, IS_RELEASE, SCALE } from '../../support/scale.ts'
 import { Usage } from '../../support/usage.ts'
 import { type Batch, batchesOf, runBatch } from './batch.ts'
+import { hasOwnNetworks, needsIsolation, networkNeedsOf } from './isolation.ts'
 import { KeptResults } from './kept-results.ts'
 import { OUTDATED_TESTS, previousTests } from './previous-release.ts'
 import { productImportsOf } from './product-imports.ts'
@@ -71,6 +72,8 @@ const resultsFile = process.env.TEST_RESULTS
 delete process.env.TEST_RESULTS
 const builtCommit = values['keep-results']
 const keptResults = builtCommit ? usage.check(() => new KeptResults(builtCommit, isCompatibility)) : undefined
+/** The batches that start in a network namespace of their own. */
+const isolated = new Set<Batch>()
 
 function selectedStages(): Stage[] {
   if (values.stage !== undefined)
@@ -94,14 +97,33 @@ function shardOf<Item>(items: Iterable<Item>): Item[] {
 }
 
 function runScript(script: string, ...args: string[]): void {
-  const { status } = spawnSync(process.execPath, [join(checkout, script), ...args], { stdio: 'inherit' })
+  const { status } = spawnSync(process.execPath, [script, ...args], { stdio: 'inherit' })
   if (status !== 0) process.exit(1)
 }
 
 function prepare(files: readonly string[]): void {
   if (isCompatibility || files.some((file) => stageOf(file) !== 'quick'))
-    runScript('test/tools/packages/install.mjs')
-  if (IS_CI || isCompatibility || !files.every(needsOnlyNode)) runScript('build.mjs', 'lib')
+    runScript(join(checkout, 'test/tools/packages/install.mjs'))
+  if (IS_CI || isCompatibility || !files.every(needsOnlyNode)) runScript(join(checkout, 'build.mjs'), 'lib')
+}
+
+/** Chooses the batches that get a network of their own, and fetches what they could not fetch from there. */
+function isolateNetworks(batches: readonly Batch[]): void {
+  const candidates = batches.filter(({ name }) => needsIsolation(name))
+  if (candidates.length === 0) return
+  if (!hasOwnNetworks()) {
+    console.log('Network namespaces are not available, so the integration files run one at a time.')
+    return
+  }
+  const downloads = new Set<string>()
+  for (const batch of candidates) {
+    const [module] = batch.modules.values()
+    const needs = networkNeedsOf(module)
+    if (needs.usesRegistry) continue
+    isolated.add(batch)
+    for (const download of needs.downloads) downloads.add(download)
+  }
+  if (downloads.size > 0) runScript(modulePath('test/tools/runner/download.ts'), ...downloads)
 }
 
 /**
@@ -124,6 +146,7 @@ async function runAndPrint(batch: Batch): Promise<Result> {
   const { result, output } = await runBatch(batch, {
     timeoutMs: (isLong ? 3_600_000 : 480_000) * Math.max(1, SCALE),
     usesBundle: usesBundle(batch),
+    hasOwnNetwork: isolated.has(batch),
     outdated: isCompatibility ? OUTDATED_TESTS : new Map(),
   })
   if (result.failures.length > 0 || (parts.length > 0 && values.stage === undefined))
@@ -154,19 +177,29 @@ async function hasIdleCpu(): Promise<boolean> {
 
 async function runAll(batches: readonly Batch[]): Promise<Result[]> {
   const all: Promise<Result>[] = []
-  const running = new Set<Promise<unknown>>()
+  const running = new Map<Batch, Promise<unknown>>()
   const runsAlone = ({ name }: Batch): boolean => IS_RELEASE && runsAloneInRelease(name)
   const first: Result[] = []
   for (const batch of batches) if (runsAlone(batch)) first.push(await resultOf(batch))
-  for (const batch of batches) {
-    if (runsAlone(batch)) continue
+  const takesTurns = (batch: Batch): boolean => needsIsolation(batch.name) && !isolated.has(batch)
+  const waiting = batches.filter((batch) => !runsAlone(batch))
+  while (waiting.length > 0) {
     while (running.size >= availableParallelism()) {
-      const isIdle = await Promise.race([hasIdleCpu(), ...running])
+      const isIdle = await Promise.race([hasIdleCpu(), ...running.values()])
       if (isIdle === true && running.size < MAX_CONCURRENT_FILES) break
     }
+    const isTurnTaken = [...running.keys()].some(takesTurns)
+    const next = waiting.findIndex((batch) => !(isTurnTaken && takesTurns(batch)))
+    if (next === -1) {
+      await Promise.race(running.values())
+      continue
+    }
+    const [batch] = waiting.splice(next, 1)
     const result = resultOf(batch)
-    const finished: Promise<unknown> = result.then(() => void running.delete(finished))
-    running.add(finished)
+    running.set(
+      batch,
+      result.then(() => void running.delete(batch)),
+    )
     all.push(result)
   }
   return [...first, ...(await Promise.all(all))]
@@ -203,6 +236,7 @@ async function runSelected(): Promise<Result[]> {
     ? shardOf(previousTests(parts)).map(([name, module]) => ({ name, modules: new Map([[name, module]]) }))
     : batchesOf(files)
   if (batches.length === 0) usage.fail('no test file matches these arguments')
+  isolateNetworks(batches)
   return await runAll(batches)
 }
 
