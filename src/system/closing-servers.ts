@@ -2,13 +2,13 @@
  * The option `server` of `handleSignals()`: closes HTTP servers without cutting off a response, and
  * without waiting for a connection that has none.
  *
- *     closeDelay -> stop accepting -> `until` -> close WebSockets -> the last connection has closed
+ *     closeDelay -> stop accepting -> `until` -> close idle connections -> the last connection has closed
  */
 import type { Server } from 'node:net'
 import { DESCRIBE_WAIT, type DrainOptions } from '../cluster/drain.ts'
 import { phrase, quote } from '../cluster/unfinished-work.ts'
 import { messageOf } from '../util/error-text.ts'
-import { type Connection, HttpConnections, type OpenResponse } from './http-connections.ts'
+import { HttpConnections, type OpenResponse } from './http-connections.ts'
 import { clearInterval, performance, setImmediate, setInterval, sleep } from './timers.ts'
 
 /** A client may have sent a request on a connection that looks idle, or may still be closing its WebSocket. */
@@ -116,21 +116,17 @@ export class ClosingServers {
   }
 
   #closeIdle(): void {
-    const { connections, tcpSockets } = this.#http
+    const { connections, tcpSockets, isCloseAwaited } = this.#http
+    // An `until` that waits for the server to close has finished with its connections, and would never end.
+    if (this.#step === 'until' && !isCloseAwaited) return
     for (const connection of connections) {
-      connection.idleChecks = this.#isIdle(connection) ? connection.idleChecks + 1 : 0
+      const isIdle = connection.responses.length === 0 && !connection.isClosedByClient
+      connection.idleChecks = isIdle ? connection.idleChecks + 1 : 0
       if (connection.idleChecks >= IDLE_GRACE_CHECKS) connection.socket.destroy()
     }
     // Without any connection, the remaining sockets are those that have not finished a TLS handshake.
     if (++this.#checks >= IDLE_GRACE_CHECKS && connections.size === 0)
       for (const socket of tcpSockets) socket.destroy()
-  }
-
-  #isIdle({ socket, responses, isClosedByClient }: Connection): boolean {
-    if (responses.length > 0 || isClosedByClient) return false
-    // Only WebSockets, which have no HTTP parser, stay open for `until`. An `until` that awaits
-    // `io.close()` or `app.close()` would wait for the other connections until the deadline.
-    return this.#step === 'connections' || Boolean(Object(socket).parser)
   }
 }
 

@@ -62,6 +62,7 @@ export class HttpConnections {
   #acceptedCount = 0
   #closingServerCount = 0
   #isAccepting = true
+  #isCloseAwaited = false
 
   /** `onClosed` is called whenever a connection or a server has closed. */
   constructor(servers: readonly Server[], onClosed: () => void) {
@@ -79,6 +80,11 @@ export class HttpConnections {
   /** A server closes after its last accepted connection, even if that one is not in `connections`. */
   get isClosed(): boolean {
     return !this.#isAccepting && this.#closingServerCount === 0 && this.connections.size === 0
+  }
+
+  /** Whether other code has begun to wait for a closing server, as `io.close()` and `app.close()` do. */
+  get isCloseAwaited(): boolean {
+    return this.#isCloseAwaited
   }
 
   /** Stops accepting, and tells the clients to send no further request. */
@@ -135,6 +141,7 @@ export class HttpConnections {
       this.#closingServerCount--
       this.#onClosed()
     })
+    this.#listen(server, 'newListener', (event: string) => (this.#isCloseAwaited ||= event === 'close'))
   }
 
   /** On `localhost`, Fastify opens a second server for the other IP version, and does not expose it. */
