@@ -57,6 +57,8 @@ const SERVICES: Record<string, TimedService> = {
 type Rig = RunningService & { readonly service: TimedService }
 
 interface Situation {
+  /** Replaces that of the service. */
+  readonly minutes?: number
   /** The options of the nth job of the steady traffic. With `false`, that job is not sent. */
   job?(rig: Rig, n: number): JobOptions | false
   begin?(rig: Rig): void
@@ -114,7 +116,11 @@ const SILENT_WORKER: Situation = {
 
 const SITUATIONS: Record<string, Situation> = {
   healthy: {},
-  'some invalid jobs': { job: ({ service }, n) => ({ isInvalid: isEvery(n, service.invalidShare) }) },
+  // They must fill the window of an alert on a rate.
+  'some invalid jobs': {
+    minutes: 5,
+    job: ({ service }, n) => ({ isInvalid: isEvery(n, service.invalidShare) }),
+  },
   'cancelled jobs': {
     job: ({ service }, n) => {
       const user = new AbortController()
@@ -231,7 +237,7 @@ async function play(t: TestContext, service: TimedService, situation: Situation)
     if (options !== false) rig.send(options)
   }, service.gapMs)
   situation.begin?.(rig)
-  const minutes = (situation.named && service.incidentMinutes) ?? service.minutes
+  const minutes = situation.minutes ?? (situation.named && service.incidentMinutes) ?? service.minutes
   for (let minute = 0; minute < minutes; minute++) {
     await endMinute()
     await (situation.around?.(rig, minute, observe) ?? observe())

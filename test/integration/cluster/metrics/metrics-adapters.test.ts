@@ -19,6 +19,7 @@ import * as prometheus from 'folkmoot/metrics/prometheus'
 import { pino } from 'pino'
 import { Counter, type OpenMetricsContentType, type PrometheusContentType, Registry } from 'prom-client'
 import { metricsOf } from '../../../../src/metrics/metrics.ts'
+import { familyOf } from '../../../../src/metrics/prometheus-text.ts'
 import { Counters } from '../../../../src/util/counters.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { startMember } from '../../../support/members.ts'
@@ -38,6 +39,8 @@ test('exports all metrics to a registry of prom-client', async (t) => {
   new Counter({ name: 'hosts_own_total', help: 'of the host', registers: [registry] }).inc()
   const stop = await prometheus.registerMetrics(cluster, registry)
   for (let i = 0; i < 3; i++) await cluster.userEvent('deploy', 'x')
+  // Further metrics can appear at any time, and the registry shows each from its second scrape.
+  const metrics = await cluster.metrics()
   await registry.metrics()
   const text = await registry.metrics()
   assert.match(text, /# HELP hosts_own_total of the host\n# TYPE hosts_own_total counter\nhosts_own_total 1/)
@@ -47,7 +50,6 @@ test('exports all metrics to a registry of prom-client', async (t) => {
   )
   assert.match(text, /serf_events_total\{[^}]*actor="gossip"[^}]*\} 3\n/)
   // Each histogram has its buckets and its count.
-  const metrics = await cluster.metrics()
   const histograms = metrics.filter(({ type }) => type === 'histogram')
   assert.ok(histograms.length > 0)
   for (const { name } of histograms) {
@@ -58,7 +60,8 @@ test('exports all metrics to a registry of prom-client', async (t) => {
   }
   const json = await registry.getMetricsAsJSON()
   assert.equal(new Set(json.map(({ name }) => name)).size, json.length)
-  assert.equal(json.length, new Set(metrics.map(({ name }) => name)).size + 1, 'each once')
+  const exported = new Set(json.map(({ name }) => name))
+  for (const metric of metrics) assert.ok(exported.has(familyOf(metric).name), metric.name)
   await cluster.shutdown()
   assert.match(await registry.metrics(), /hosts_own_total 1/, 'a closed cluster does not break a scrape')
   stop()
