@@ -1,10 +1,14 @@
 const MIN_CAPACITY_BYTES = 512
 const MAX_INITIAL_BYTES = 262_144
 
+/** Empty buffers share these, since each new pair would allocate native memory. */
+const NO_BYTES = new Uint8Array(0)
+const NO_VIEW = new DataView(NO_BYTES.buffer)
+
 /** A growable buffer. `take` returns its content and resets it. */
 export class ByteBuffer {
-  bytes = new Uint8Array(0)
-  view = new DataView(this.bytes.buffer)
+  bytes = NO_BYTES
+  view = NO_VIEW
   length = 0
   /** The length of the previous content, used as the initial capacity for the next. */
   #lastLength = 0
@@ -24,10 +28,11 @@ export class ByteBuffer {
 
   /** Returns the content as a buffer that can be transferred. This buffer is empty afterwards. */
   take(): Uint8Array {
-    const taken = this.bytes.subarray(0, this.length)
+    // A transfer would detach the shared array.
+    const taken = this.bytes === NO_BYTES ? new Uint8Array(0) : this.bytes.subarray(0, this.length)
     this.#lastLength = Math.min(this.length, MAX_INITIAL_BYTES)
-    this.bytes = new Uint8Array(0)
-    this.view = new DataView(this.bytes.buffer)
+    this.bytes = NO_BYTES
+    this.view = NO_VIEW
     this.length = 0
     return taken
   }

@@ -126,6 +126,14 @@ test('a large cluster of all kinds of members sees each join, change of tags and
       const newcomer = await startMember(t, optionsOf(name))
       await join(newcomer, address)
       await allSee(everybody, name, 'alive joining')
+      // The join intent sets this time.
+      await eventually('the same time of the join in every list', () => {
+        const { statusTime } = newcomer.localMember()
+        return (
+          statusTime > 0 &&
+          [...bystanders, old].every((member) => member.member(name)?.statusTime === statusTime)
+        )
+      })
       // A late newcomer gossips its join, so only the later news is counted.
       const afterJoin = await newsSentBy(newcomer)
       await newcomer.setTags(READY)
