@@ -2,13 +2,16 @@
  * One service of multicast DNS: a cluster by its name, with the names that Serf gives it. Answers
  * queries for this member, and reports the members that answer to its own queries.
  */
-import { createSocket } from 'node:dgram'
+import { createSocket, type Socket } from 'node:dgram'
 import { hostname } from 'node:os'
 import makeMdns, { type MulticastDNS } from 'multicast-dns'
 import { performance } from '../../src/system/timers.ts'
+import { messageOf } from '../../src/util/error-text.ts'
 import { interfacesWithAddresses, whyUnlisted, zoneOfInterface } from './interfaces.ts'
 
 const TTL_SECONDS = 120
+/** As the interface of a socket, it leaves the choice to the routes of the system. */
+const ANY_IPV4 = '0.0.0.0'
 const GROUP_IPV6 = 'ff02::fb'
 /** The name that the package `multicast-dns` has for class IN with the bit for unicast answers. */
 const UNICAST_IN = 'UNKNOWN_32769'
@@ -39,7 +42,7 @@ export class MdnsService {
   readonly #host = `${hostname()}.`.replace(/\.+$/, '')
   readonly #context: MdnsContext
   readonly #responders: MulticastDNS[]
-  readonly #askers: MulticastDNS[]
+  readonly #askers: Asker[]
   #answered = 0
   #answeredSince = 0
 
@@ -54,8 +57,8 @@ export class MdnsService {
         this.#answer(responder, packet.questions ?? [], packet.id ?? 0, from),
       )
     }
-    for (const asker of askers) {
-      asker.on('response', (packet) =>
+    for (const { mdns } of askers) {
+      mdns.on('response', (packet) =>
         this.#onRecords([...(packet.answers ?? []), ...(packet.additionals ?? [])]),
       )
     }
@@ -67,7 +70,7 @@ export class MdnsService {
   }
 
   async close(): Promise<void> {
-    for (const mdns of [...this.#responders, ...this.#askers])
+    for (const mdns of [...this.#responders, ...this.#askers.map(({ mdns }) => mdns)])
       await new Promise<void>((resolve) => mdns.destroy(() => resolve()))
   }
 
@@ -76,14 +79,23 @@ export class MdnsService {
    * all of them fail.
    */
   ask(failed: (error: Error) => void): void {
-    let failures = 0
-    for (const asker of this.#askers) {
-      asker.query({ questions: [{ name: this.#service, type: 'PTR' }] }, (error) => {
-        if (!error) return
-        failures += 1
-        if (failures === this.#askers.length) failed(error)
+    void Promise.all(this.#askers.map((asker) => this.#askWith(asker))).then((results) => {
+      const errors = results.flat()
+      if (errors[0] !== undefined && !errors.includes(undefined)) failed(errors[0])
+    })
+  }
+
+  /** Returns the error of each query, if it has one. They go one by one, since a socket has one interface at a time. */
+  async #askWith({ mdns, socket, interfaces }: Asker): Promise<(Error | undefined)[]> {
+    const errors: (Error | undefined)[] = []
+    for (const localAddress of interfaces()) {
+      const sent = new Promise<Error | null | undefined>((resolve) => {
+        socket.setMulticastInterface(localAddress)
+        mdns.query({ questions: [{ name: this.#service, type: 'PTR' }] }, resolve)
       })
+      errors.push((await sent.catch((error: unknown) => new Error(messageOf(error)))) ?? undefined)
     }
+    return errors
   }
 
   #answer(
@@ -150,9 +162,16 @@ export class MdnsService {
   }
 }
 
+interface Asker {
+  mdns: MulticastDNS
+  socket: Socket
+  /** The local addresses of the interfaces through which it asks now. */
+  interfaces(): string[]
+}
+
 interface Sockets {
   responders: MulticastDNS[]
-  askers: MulticastDNS[]
+  askers: Asker[]
 }
 
 /**
@@ -172,45 +191,51 @@ async function socketsOf(
   // process.
   const heard = (mdns: MulticastDNS) => mdns.on('error', failed).on('warning', () => undefined)
   const all = interfacesWithAddresses()
-  const addresses = (family: 'IPv4' | 'IPv6') =>
-    Object.entries(all).flatMap(([known, found = []]) => {
+  const addresses = (family: 'IPv4' | 'IPv6', interfaces = all) =>
+    Object.entries(interfaces).flatMap(([known, found = []]) => {
       if (name !== '' ? known !== name : found.every(({ internal }) => internal)) return []
       const first = found.find((one) => one.family === family)
       return first === undefined ? [] : [{ name: known, address: first.address }]
     })
   const responders: MulticastDNS[] = []
-  const askers: MulticastDNS[] = []
+  const askers: Asker[] = []
+  const addAsker = async (type: 'udp4' | 'udp6', interfaces: Asker['interfaces']) => {
+    const asker = await askerOf(type, interfaces)
+    heard(asker.mdns)
+    askers.push(asker)
+  }
   if (!disableIPv4) {
     const localAddress = name === '' ? undefined : addresses('IPv4')[0]?.address
     if (name === '' || localAddress !== undefined) {
       // Bound to all addresses, since a socket with a single address does not get multicast.
       responders.push(
         heard(
-          makeMdns({ ...(localAddress === undefined ? {} : { interface: localAddress }), bind: '0.0.0.0' }),
+          makeMdns({ ...(localAddress === undefined ? {} : { interface: localAddress }), bind: ANY_IPV4 }),
         ),
       )
-      askers.push(heard(await askerOf('udp4', localAddress)))
+      // A network may have no route for multicast, and an interface may get its address later.
+      const current = () => addresses('IPv4', interfacesWithAddresses()).map(({ address }) => address)
+      await addAsker('udp4', () => (localAddress === undefined ? [ANY_IPV4, ...current()] : [localAddress]))
     }
   }
   if (!disableIPv6) {
     const localAddresses = addresses('IPv6').map((found) => `::%${zoneOfInterface(found.name, all)}`)
-    for (const localAddress of localAddresses) askers.push(heard(await askerOf('udp6', localAddress)))
+    for (const localAddress of localAddresses) await addAsker('udp6', () => [localAddress])
     if (localAddresses.length > 0) responders.push(heard(responderIPv6(localAddresses, failed)))
   }
   if (askers.length === 0) throw failure('there is no address')
   return { responders, askers }
 }
 
-async function askerOf(type: 'udp4' | 'udp6', localAddress: string | undefined): Promise<MulticastDNS> {
+async function askerOf(type: 'udp4' | 'udp6', interfaces: Asker['interfaces']): Promise<Asker> {
   const socket = createSocket(type)
   await new Promise<void>((resolve, reject) => {
     socket.once('error', reject)
     socket.bind(0, () => resolve())
   })
   socket.setMulticastTTL(255)
-  if (localAddress !== undefined) socket.setMulticastInterface(localAddress)
-  const ip = type === 'udp6' ? { type, ip: GROUP_IPV6, interface: localAddress ?? '::' } : {}
-  return makeMdns({ socket, bind: false, multicast: false, ...ip })
+  const ip = type === 'udp6' ? { type, ip: GROUP_IPV6, interface: interfaces()[0] } : {}
+  return { mdns: makeMdns({ socket, bind: false, multicast: false, ...ip }), socket, interfaces }
 }
 
 /**
