@@ -235,7 +235,11 @@ export interface UserEvent extends Payload {
   readonly name: string
   /** Higher than that of every event that the sender knew. */
   readonly lamportTime: number
-  /** Whether the sender allows events of this name to be merged. */
+  /**
+   * Whether the sender allows events of this name to be merged. A full state exchange does not carry
+   * this flag. It is therefore false for a `replayed` event, and for a missed event that is fetched from
+   * a member that has received it in such an exchange.
+   */
   readonly coalesce: boolean
   /**
    * Set if the event arrived in a full state exchange instead of a broadcast. It was sent before

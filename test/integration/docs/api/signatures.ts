@@ -51,11 +51,20 @@ export function print(node: ts.Node, bindings: Bindings = new Map(), end = node.
 
 function replacementOf(node: ts.Node, bindings: Bindings): string | undefined {
   if (ts.isTypeReferenceNode(node)) return referenceText(node, bindings)
+  if (ts.isConditionalTypeNode(node) && isOnlyForAny(node.falseType)) return print(node.trueType, bindings)
   if (ts.isParameter(node)) return parameterText(node, bindings)
   const isDerived =
     (ts.isTypeOperatorNode(node) || ts.isIndexedAccessTypeNode(node)) && node.getText().includes('typeof ')
   return isDerived ? inferredTypeOf(node) : undefined
 }
+
+/** A last branch `T[keyof T]` applies only to `any`, which TypeScript substitutes when it compares overloads. */
+function isOnlyForAny(branch: ts.TypeNode): boolean {
+  return /^(\w+)\[keyof \1\]$/.test(branch.getText())
+}
+
+/** A type parameter whose name begins with `_` only makes the overloads of a method alike. */
+const UNUSED_TYPE_PARAMETER = /<_\w+ extends [^<>]*>|, _\w+ extends [^<>]*(?=>)/
 
 function inferredTypeOf(node: ts.Node): string {
   const { InTypeAlias, NoTruncation, UseSingleQuotesForStringLiteralType } = ts.TypeFormatFlags
@@ -124,6 +133,7 @@ export function signatureOf(node: ts.Declaration, owner?: Named): string {
   const { character: indent } = node.getSourceFile().getLineAndCharacterOfPosition(node.getStart())
   const bare = print(node, owner && bindingsOf(owner, node), body?.getStart())
     .replace(/^((export|async|override|declare) )+\*?/, '')
+    .replace(UNUSED_TYPE_PARAMETER, '')
     .replace(/\s*=?\s*$/, '')
     .replace(new RegExp(`^ {0,${indent}}`, 'gm'), '')
   return (/^[^(]*\?:/.test(bare) ? bare.replace(/ \| undefined$/, '') : bare) + inferred
