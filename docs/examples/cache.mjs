@@ -93,7 +93,6 @@ async function put(key, value) {
 }
 
 const server = createServer(async (request, response) => {
-  if (!server.listening) response.setHeader('connection', 'close')
   const [, key, query] = /^\/([\w-]{1,100})(?:\?(.*))?$/.exec(request.url ?? '') ?? []
   if (key === undefined) return response.writeHead(404).end()
   try {
@@ -106,12 +105,6 @@ const server = createServer(async (request, response) => {
   }
 })
 
-function closeServer() {
-  // Otherwise a connection that is busy now would stay open after its response.
-  server.keepAliveTimeout = 1
-  return new Promise((resolve) => server.close(resolve))
-}
-
 await cluster.waitForJoin()
-handleSignals(cluster, { drain: { until: closeServer }, ended: () => server.closeAllConnections() })
+handleSignals(cluster, { server })
 server.listen(Number(PORT), HOST, () => console.log(`${NAME} is ready at http://${HOST}:${PORT}`))

@@ -85,17 +85,12 @@ io.on('connection', (socket) => {
   socket.emit('welcome', { user, instance: NAME })
 })
 
-// `closeAllConnections()` skips WebSockets, and a silent one would delay the exit by 30 s.
-const connections = new Set()
-server.on('connection', (socket) => connections.add(socket.on('close', () => connections.delete(socket))))
-
-async function closeServer() {
+async function until() {
   await handOver()
-  for (const socket of connections) socket.destroy()
   await io.close()
   // The entries of this instance vanish when it leaves, which would cut the delay short.
   await lastRemoval
 }
 
-handleSignals(cluster, { drain: { until: closeServer } })
+handleSignals(cluster, { server, drain: { until } })
 server.listen(Number(PORT), HOST, () => console.log(`${NAME} is ready at http://${HOST}:${PORT}`))

@@ -7,7 +7,8 @@ const HAND_OVER_TIMEOUT_MS = 10_000
 const MAX_REMEMBERED_IDS = 10_000
 
 /**
- * Returns a function that stops listening, and resolves when the clients have moved or after 10 s.
+ * Returns a function that resolves when the clients have moved, or after 10 s. Call it in `until`, and
+ * pass the option `server` to `handleSignals()`, so that the clients cannot come back to this instance.
  *
  * @param {import('socket.io').Server} io
  */
@@ -23,8 +24,6 @@ export function prepareHandOver(io) {
   })
   return async function handOver() {
     isMoving = true
-    // Open WebSockets keep receiving broadcasts.
-    io.httpServer.close()
     io.local.emit('move')
     const deadline = performance.now() + HAND_OVER_TIMEOUT_MS
     while (io.engine.clientsCount > 0 && performance.now() < deadline)

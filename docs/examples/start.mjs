@@ -115,12 +115,11 @@ async function showThreeMembers() {
   await pause(2 ** 31 - 1)
 
   print('', 'leaving')
-  for (const cluster of [cleo, bert, anna]) {
+  for (const cluster of [cleo, bert]) {
     await cluster.leave()
     await cluster.shutdown()
   }
-  server.closeAllConnections()
-  server.close()
+  await handleSignals(anna, { server, signals: [], drain: false }).close()
 }
 
 /** @param {string} seed */

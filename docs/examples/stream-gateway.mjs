@@ -1,5 +1,4 @@
 /** Streams a worker's answer to a browser with server-sent events. Start it with `node run.mjs stream`. */
-import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { pipeline } from 'node:stream/promises'
@@ -70,12 +69,7 @@ async function* eventsOf(prompt, signal) {
   }
 }
 
-/** @type {Set<import('node:http').ServerResponse>} */
-const answering = new Set()
-
 const server = createServer((request, response) => {
-  // The browser's next request can then go to another gateway.
-  response.setHeader('connection', 'close')
   const [path, ...query] = String(request.url).split('?')
   if (path === '/') return response.writeHead(200, { 'content-type': 'text/html; charset=utf-8' }).end(page)
   if (path !== '/answer') return response.writeHead(404).end()
@@ -87,9 +81,7 @@ const server = createServer((request, response) => {
     () => response.writableEnded || response.write(':\n\n'),
     HEARTBEAT_INTERVAL_MS,
   )
-  answering.add(response)
   response.on('close', () => {
-    answering.delete(response)
     clearInterval(heartbeat)
     closed.abort()
   })
@@ -99,14 +91,5 @@ const server = createServer((request, response) => {
   pipeline(eventsOf(prompt, closed.signal), response).catch(() => undefined)
 })
 
-async function closeServer() {
-  server.close()
-  for (const response of answering) await once(response, 'close')
-  server.closeAllConnections()
-}
-
-handleSignals(cluster, {
-  drain: { until: closeServer, deadline: JOB_TIMEOUT_MS + 10_000 },
-  ended: () => server.closeAllConnections(),
-})
+handleSignals(cluster, { server, drain: { deadline: JOB_TIMEOUT_MS + 10_000 } })
 server.listen(Number(PORT), HOST, () => console.log(`${NAME} is ready at http://${HOST}:${PORT}`))

@@ -1,5 +1,5 @@
 /** A real PM2 with a daemon of its own, which ends with the test. */
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { TestContext } from 'node:test'
 import { folderOf } from '../support/local.ts'
@@ -19,6 +19,8 @@ export interface Pm2 {
   command(...args: string[]): Promise<string>
   /** The log of the daemon. */
   log(): string
+  /** What all applications have printed. */
+  output(): string
 }
 
 export async function preparePm2(t: TestContext, { host = [], cwd, env }: Pm2Options = {}): Promise<Pm2> {
@@ -43,5 +45,9 @@ export async function preparePm2(t: TestContext, { host = [], cwd, env }: Pm2Opt
   return {
     command: (...args) => commandIn(host, args),
     log: () => readFileSync(join(home, 'pm2.log'), 'utf8'),
+    output: () =>
+      readdirSync(join(home, 'logs'))
+        .map((file) => readFileSync(join(home, 'logs', file), 'utf8'))
+        .join(''),
   }
 }

@@ -1,13 +1,13 @@
 /** The recipe of each framework forms a cluster of two hosts, and its deploy fails no call. */
 import assert from 'node:assert/strict'
 import { cpSync, mkdirSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { edit, withApplication, withHandlers } from '../integration/docs/deploys/application.ts'
 import { Deploy, ENV } from '../integration/docs/deploys/deploy.ts'
 import { GREETINGS, testIpFamilies } from '../integration/docs/deploys/ip-families.ts'
 import { CLUSTER_KEY, launch, recipe } from '../integration/docs/examples/programs.ts'
-import { textOf } from '../integration/docs/pages.ts'
+import { blockWith, textOf } from '../integration/docs/pages.ts'
 import { programFolder } from '../support/local.ts'
 import { inNamespace, NetworkNamespace, withoutNamespaces } from '../support/networks/virtual-network.ts'
 import {
@@ -25,6 +25,8 @@ const skip = withoutNamespaces || (await withoutRegistry())
 const NEXT_ENV = { NEXT_TELEMETRY_DISABLED: '1', NEXT_MANUAL_SIG_HANDLE: 'true' }
 const NETWORK =
   "bind: '[::]:7946', seeds: process.env.SEEDS.split(','), encryptionKeys: [process.env.CLUSTER_KEY]"
+/** The guide asks for this in an application of Nitro 3 that has WebSockets. */
+const EXITING_HOOK = "nitroApp.hooks.hook('close', () => process.exit())"
 
 async function build(t: TestContext, tools: string, command: string, files: Record<string, string>) {
   const cwd = folderIn(t, tools, {
@@ -41,12 +43,22 @@ async function build(t: TestContext, tools: string, command: string, files: Reco
   return cwd
 }
 
-async function testDeploy(t: TestContext, cwd: string, args: string[], env = {}): Promise<void> {
-  await t.test('a deploy fails no call, and closes the pool after the jobs', async (t) => {
-    const deploy = await Deploy.create(t, { encryptionKeys: [CLUSTER_KEY] })
-    const options = { cwd, env: { ...ENV, ...env }, namespace: deploy.namespace }
-    await deploy.assertStartsAndStops(() => launch(t, [process.execPath, ...args], options))
-  })
+async function testDeploy(
+  t: TestContext,
+  cwd: string,
+  args: string[],
+  { env = {}, hasWebSocket = true } = {},
+): Promise<void> {
+  await t.test(
+    `a deploy of ${basename(args[0])} fails no call, and closes the pool after the jobs`,
+    async (t) => {
+      const deploy = await Deploy.create(t, { encryptionKeys: [CLUSTER_KEY] })
+      const options = { cwd, env: { ...ENV, ...env }, namespace: deploy.namespace }
+      await deploy.assertStartsAndStops(() => launch(t, [process.execPath, ...args], options), {
+        connect: async () => hasWebSocket && deploy.openWebSocket('http://127.0.0.1:3000'),
+      })
+    },
+  )
 }
 
 test('Next.js', { skip }, async (t) => {
@@ -57,7 +69,7 @@ test('Next.js', { skip }, async (t) => {
   })
   const args = [join(await hosts(), 'node_modules', '.bin', 'next'), 'start']
   await testIpFamilies(t, folder, args, NEXT_ENV)
-  await testDeploy(t, folder, args, NEXT_ENV)
+  await testDeploy(t, folder, args, { env: NEXT_ENV })
 })
 
 test('SvelteKit', { skip }, async (t) => {
@@ -67,10 +79,13 @@ import { sveltekit } from '@sveltejs/kit/vite'
 export default { plugins: [sveltekit({ adapter: adapter() })] }`,
     'src/app.html': '<html><head>%sveltekit.head%</head><body><div>%sveltekit.body%</div></body></html>',
     'src/routes/+page.svelte': 'shop',
+    'server.js': blockWith('docs/guide/frameworks.md', 'build/handler.js'),
     'src/hooks.server.js': withApplication(programUnder('SvelteKit')) + GREETINGS,
   })
   await testIpFamilies(t, folder, ['build/index.js'])
-  await testDeploy(t, folder, ['build/index.js'])
+  // The adapter's own server does not support WebSockets.
+  await testDeploy(t, folder, ['build/index.js'], { hasWebSocket: false })
+  await testDeploy(t, folder, ['server.js'])
 })
 
 for (const [name, tools, setting] of [
@@ -86,6 +101,7 @@ export default async (nitroApp) => {
   const cluster = await Cluster.create({ ${NETWORK}, tags: { role: 'web' }, ready: false })
   globalThis.member = cluster${GREETINGS}
   ${hook}
+  ${name === 'Nitro 3' ? EXITING_HOOK : ''}
   await cluster.setReady()
 }`),
     })

@@ -1,16 +1,16 @@
-/** The recipes with a slow start and long jobs. `test/package/two-hosts` has those that need a build. */
+/** The recipes with the application of `application.ts`. `test/package/two-hosts` has those that need a build. */
 import { describe, test } from 'node:test'
 import { withoutNamespaces as skip } from '../../../support/networks/virtual-network.ts'
 import { PRODUCTION_ACCESS, recipe, start } from '../examples/programs.ts'
 import { textOf } from '../pages.ts'
-import { withApplication } from './application.ts'
-import { Deploy, ENV, SEEDS } from './deploy.ts'
+import { WEBSOCKET_PATHS, withApplication } from './application.ts'
+import { Deploy, ENV, SEEDS, SERVICE_URL } from './deploy.ts'
 
 const PROGRAMS = [
-  ['node:http', textOf('docs/examples/server.mjs'), 'comment'],
-  ['Fastify', recipe('fastify.mjs'), 'fastify'],
-  ['NestJS', recipe('nest.mts'), 'nest'],
-  ['NestJS and Socket.IO', recipe('gateways.mts'), 'nest'],
+  ['node:http', textOf('docs/examples/server.mjs'), 'comment', WEBSOCKET_PATHS.plain],
+  ['Fastify', recipe('fastify.mjs'), 'fastify', WEBSOCKET_PATHS.fastify],
+  ['NestJS', recipe('nest.mts'), 'nest', WEBSOCKET_PATHS.plain],
+  ['NestJS and Socket.IO', recipe('gateways.mts'), 'nest', WEBSOCKET_PATHS.socketIo],
 ] as const
 
 /** Each response takes a while, so the caller's connection is hardly ever idle. */
@@ -23,16 +23,19 @@ const SLOW_RESPONSES = `
 `
 
 describe('a deploy fails no call, and closes the pool after the jobs', { skip, concurrency: 2 }, () => {
-  for (const [name, text, hook] of PROGRAMS)
+  for (const [name, text, hook, path] of PROGRAMS)
     test(`with ${name}`, async (t) => {
       const isLocal = hook === 'nest'
       const deploy = await Deploy.create(t, isLocal ? {} : PRODUCTION_ACCESS)
       const code = SLOW_RESPONSES + withApplication(text, hook)
       await deploy.assertStartsAndStops(
         () => start(t, code, { args: ['web', SEEDS], env: ENV, namespace: deploy.namespace }),
-        async ({ prints }) => {
-          const url = isLocal ? await prints(/http:\S+(?=\n)/) : 'http://127.0.0.1:8080'
-          await deploy.caller.call('keepConnectionBusy', url)
+        {
+          async connect({ prints }) {
+            const url = isLocal ? await prints(/http:\S+(?=\n)/) : SERVICE_URL
+            await deploy.caller.call('keepConnectionBusy', url)
+            await deploy.openWebSocket(url, path)
+          },
         },
       )
     })

@@ -31,6 +31,7 @@ describe('a primary that hosts the member behind a firewall', { skip, concurrenc
     const primary = start()
     await deploy.assertReloads(2, () => primary.child.kill('SIGHUP'))
     await primary.prints(/(the pool is closed.*){2}/s)
+    assert.doesNotMatch(primary.output(), /drain: the result/)
     assert.equal(await deploy.caller.call('hasDirectLink'), false)
   })
 

@@ -42,9 +42,14 @@ export function start(t: TestContext, code: string, { args = [''], env = {}, nam
   return launch(t, [process.execPath, file, ...args], { cwd, env, namespace })
 }
 
-export function launch(t: TestContext, words: string[], { cwd = folder, env = {}, namespace = '' }) {
+/** With `detached`, the program leads a process group of its own. */
+export function launch(
+  t: TestContext,
+  words: string[],
+  { cwd = folder, env = {}, namespace = '', detached = false },
+) {
   const [command, ...rest] = [...inNamespace(namespace), ...words]
-  const child = spawn(command, rest, { cwd, env: { PATH: process.env.PATH, ...env } })
+  const child = spawn(command, rest, { cwd, detached, env: { PATH: process.env.PATH, ...env } })
   killAtExit(child)
   t.after(() => kill(child))
   let output = ''
