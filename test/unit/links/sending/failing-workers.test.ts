@@ -33,13 +33,13 @@ function scene() {
   /** The jobs that another worker gets before the first one is admitted. */
   const missedJobs = () => {
     let count = 0
-    for (; !rule.admits(workers[0]); count++) rule.onSent(workers[1], false)
+    for (; !rule.admits(workers[0]) && count < 1_000; count++) rule.onSent(workers[1], false)
     return count
   }
   /** How long a job waits before the first worker is admitted. */
   const standstillMs = (timeout: number, maxWaitMs?: number) => {
     const start = now
-    while (!rule.admits(workers[0])) tick(1, { timeout, maxWaitMs })
+    while (!rule.admits(workers[0]) && now < start + timeout) tick(1, { timeout, maxWaitMs })
     return now - start
   }
   const avoided = () => workers.flatMap((worker, index) => (rule.avoids(worker) ? [index] : []))
@@ -59,6 +59,14 @@ test('a worker misses one turn for each strike beyond four, and 16 at most', () 
     fail(0, strikes)
     assert.equal(missedJobs(), 3 * turns, `${strikes} strikes`)
   }
+})
+
+test('an avoided worker is updated at each job of another, which may end its pause', (t) => {
+  const { rule, workers, fail } = scene()
+  fail(0, 5)
+  const update = t.mock.method(workers[0], 'updateWaiting')
+  rule.onSent(workers[1], false)
+  assert.equal(update.mock.callCount(), 1)
 })
 
 test('a job that goes from one worker to the next counts as one missed job', () => {

@@ -50,6 +50,17 @@ test('a timeout counts as a failure only at a worker, and before the first part 
   assert.equal(failuresInRow(), 1)
 })
 
+test('a job whose link breaks is no failure of its worker', async () => {
+  const { play, link, run, sender } = await scene()
+  await play([THREW])
+  const { health } = sender.jobs.find('t', '')?.workers[0] ?? assert.fail()
+  await play([])
+  await link.close()
+  await run(10)
+  assert.equal(sender.jobs.waitingJobs, 0)
+  assert.equal(health.failuresInRow, 1)
+})
+
 test('the first part of a stream is a success, unless the last failure came after a first part', async () => {
   const { play, failuresInRow } = await scene()
   await play([THREW], STREAM)
@@ -110,7 +121,7 @@ test('a topic has no missing worker while a link is opening', async () => {
   script.b.answer = 'silence'
   submit(script)
   await script.run(1)
-  assert.equal(script.a.links.sender.jobs.describe().get('t')?.isConnecting, true)
+  assert.equal(script.a.links.sender.jobs.describe().get('t')?.withoutWorker[0].isConnecting, true)
 })
 
 test('the description of an idle queue has the workers of this moment', async () => {
@@ -160,8 +171,10 @@ async function avoiding() {
   }
   await add()
   assert.equal(a.links.sender.jobs.waitingJobs, 1)
-  assert.deepEqual(a.links.sender.jobs.describe().get('t')?.avoidedWorkers, ['b'])
-  for (const { health } of a.links.sender.jobs.find('t', '')?.workers ?? []) health.firstStrikeAt -= 3_600_000
+  const queue = a.links.sender.jobs.find('t', '') ?? assert.fail()
+  const [worker] = queue.workers.filter((one) => queue.failing.avoids(one))
+  assert.equal(worker.peer.name, 'b')
+  worker.health.firstStrikeAt -= 3_600_000
   const timeUntilTried = () => script.timeUntil(() => avoided.count('want') > 0)
   return { ...script, healthy, add, timeUntilTried }
 }
