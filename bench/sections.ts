@@ -131,6 +131,12 @@ export const SECTIONS: readonly Section[] = [
     load: () => import('./sections/http-latency.ts'),
   },
   {
+    name: 'closing-server',
+    about: 'what the option server of handleSignals() costs',
+    minutes: 3,
+    load: () => import('./sections/closing-server.ts'),
+  },
+  {
     name: 'cold-cluster',
     about: '30 cold processes form a cluster, and rest',
     minutes: 2,

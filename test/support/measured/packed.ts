@@ -7,6 +7,7 @@ const LIBRARY = new URL(process.env.FOLKMOOT_LIBRARY ?? '../../../../lib/index.j
 const library: typeof import('folkmoot') = await import(LIBRARY.href)
 
 export const PackedCluster = library.Cluster
+export const packedHandleSignals = library.handleSignals
 
 /**
  * `simulate` of `folkmoot/simulator`. It is loaded only when it is asked for, since most
