@@ -42,7 +42,9 @@ test('leads from every relative link to a file and a heading', () => {
 
 test('has the same figures in the Korean README', () => {
   const figuresOf = (page: string) =>
-    rowsOf(textOf(page)).flatMap(([, ...cells]) => cells.filter((cell) => /^\d/.test(cell)))
+    rowsOf(textOf(page)).flatMap(([, ...cells]) =>
+      cells.filter((cell) => /^\d/.test(cell)).map((cell) => cell.replace('~', ' to ')),
+    )
   assert.notDeepEqual(figuresOf('README.md'), [])
   assert.deepEqual(figuresOf('README.ko.md'), figuresOf('README.md'))
 })
