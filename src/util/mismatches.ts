@@ -11,9 +11,9 @@ export type Mismatch = 'key' | 'plaintext' | 'label' | 'protocol' | 'name'
 const MISMATCH_TTL_MS = 60_000
 
 export class Mismatches {
-  readonly #lastAt = new Map<Mismatch | 'protocol', number>()
+  readonly #lastAt = new Map<Mismatch, number>()
 
-  add(kind: Mismatch | 'protocol', now: number): void {
+  add(kind: Mismatch, now: number): void {
     this.#lastAt.set(kind, now)
   }
 

@@ -88,7 +88,7 @@ for (const [framing, options] of Object.entries(FRAMINGS))
         await eventually('the warning', () => warnings.length > 0)
         assert.equal(warnings.length, 1)
         assert.match(warnings[0], /from 127\.0\.0\.1 .*another protocol, such as HTTP or TLS/)
-        assert.doesNotMatch(await doctor(cluster), WRONG_CAUSE)
+        assert.match(await doctor(cluster), /^warning port: [^\n]*such as HTTP or TLS[^\n]*$/)
       })
   })
 
