@@ -24,7 +24,7 @@ function scene() {
   const succeed = (index: number, count = 1) => {
     for (let i = 0; i < count; i++) rule.onSucceeded(workers[index])
   }
-  const tick = (count: number, job?: { timeout: number; maxWaitMs?: number }) => {
+  const tick = (count: number, job?: { timeout: number; maxWaitMs?: number | undefined }) => {
     for (let i = 0; i < count; i++) {
       now += TICK_MS
       rule.tick(now, job && { call: job, maxWaitMs: job.maxWaitMs })

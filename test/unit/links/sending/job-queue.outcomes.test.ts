@@ -44,6 +44,8 @@ test('a handler that throws counts as a failure of its worker, and a dropped res
 test('a timeout counts as a failure only at a worker, and before the first part of a stream', async () => {
   const { play, add, run, failuresInRow } = await scene()
   await play(['part #last'], { ...STREAM, timeout: 200 })
+  await run(300)
+  assert.equal(failuresInRow(), 0)
   await play([], { timeout: 200 })
   await add({ timeout: 200 })
   await run(300)
