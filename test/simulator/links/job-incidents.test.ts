@@ -233,6 +233,16 @@ test('a job that maxWait refuses while its link opens does not claim that no wor
 })
 
 describe('reports no problem', () => {
+  test('while the last worker finishes a job after it has unsubscribed', async (t) => {
+    const { sim, subscriptions, send, doctor, warnings } = await start(t, lasting(60_000))
+    send('render', { timeout: 600_000 })
+    await sim.advance('1s')
+    subscriptions[0].close()
+    await sim.advance('30s')
+    assert.match(await doctor(), /^ok /)
+    assert.deepEqual(warnings, [])
+  })
+
   test('after an invalid job was tried many times at the only free worker', async (t) => {
     const work: MessageHandler = (message) => (message.text() === 'invalid' ? fail() : lasting(60_000)())
     const { sim, caller, workers, doctor, metric, warnings } = await start(t, work, work)
