@@ -5,6 +5,7 @@ import { RpcReader } from '../../../../src/agent/rpc/reader.ts'
 import { decode } from '../../../../src/socket-io/codec.ts'
 import { TYPE } from '../../../../src/socket-io/protocol.ts'
 import { msgpack } from '../../../../src/typed/msgpack.ts'
+import { PlainDecoder } from '../../../../src/wire/msgpack/plain-decoder.ts'
 
 const text = (value: string) => [0xa0 + value.length, ...Buffer.from(value)]
 
@@ -56,3 +57,22 @@ for (const [name, decodeValue] of Object.entries(DECODERS)) {
       assert.ok(decodeValue(value))
   })
 }
+
+test('refuses a value at the maximum depth', () => {
+  const decoder = new PlainDecoder({}, 3)
+  assert.deepEqual(decoder.decode(Uint8Array.of(0x91, 0x91, 7)), [[7]])
+  assert.throws(() => decoder.decode(Uint8Array.of(0x91, 0x91, 0x91, 7)), /nested too deep/)
+})
+
+test('lets the caller validate the first value, without the bytes after it', () => {
+  const decoder = new PlainDecoder({})
+  const bytes = Uint8Array.of(0x91, 7, 0xd4, 0x42, 7)
+  assert.deepEqual(
+    decoder.decodeFirst(bytes, () => undefined),
+    { value: [7], length: 2 },
+  )
+  const refuse = (packed: Uint8Array) => {
+    throw new RangeError(`${packed.length} bytes`)
+  }
+  assert.throws(() => decoder.decodeFirst(bytes, refuse), /^RangeError: 2 bytes$/)
+})
