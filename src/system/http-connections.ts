@@ -171,7 +171,7 @@ export class HttpConnections {
       idleChecks: 0,
     }
     Reflect.set(socket, this.#key, connection)
-    // A listener of the application can have refused the connection.
+    // A socket that another server passes on can have closed meanwhile.
     if (socket.destroyed) return connection
     this.connections.add(connection)
     socket.once('close', () => {

@@ -4,7 +4,7 @@ import { hasSubscribers } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import { Agent, createServer, get, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { connect as connectHttp2, createServer as createHttp2Server } from 'node:http2'
-import { type AddressInfo, connect, type Server as NetServer, type Socket } from 'node:net'
+import { type AddressInfo, connect, type Server as NetServer, Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { type TestContext, test } from 'node:test'
 import { type Cluster, handleSignals, type SignalOptions } from 'folkmoot'
@@ -284,6 +284,9 @@ test('waits for the connections that another server passes on, as sticky session
     .on('connection', (socket) => server.emit('connection', socket))
   const { close } = handle({ server })
   const [{ response, body }, idle] = [await front.request(), await front.socket()]
+  const gone = new Socket().destroy()
+  await once(gone, 'close')
+  server.emit('connection', gone)
   const closed = close()
   await closeOf(idle)
   response.end(cluster.state)
@@ -382,6 +385,40 @@ test('serves the connections that wait in the backlog when the server begins to 
   const bodies = Array.from({ length: 50 }, () => send('/').then(text))
   await close()
   assert.deepEqual(await Promise.all(bodies), Array(50).fill('served'))
+})
+
+test('tells a client to close although a proxy copies keep-alive from its upstream server', async (t) => {
+  const { handle } = await member(t)
+  const { server, send, stoppedAccepting } = await service(t)
+  const { close } = handle({ server })
+  const received = send('/')
+  const [, response] = await once(server, 'request')
+  const closed = close()
+  await stoppedAccepting()
+  response.writeHead(200, { Connection: 'keep-alive', 'X-Upstream': 'copied' }).end()
+  const { headers } = (await received).resume()
+  assert.deepEqual([headers.connection, headers['x-upstream']], ['close', 'copied'])
+  await closed
+})
+
+test('cuts off no pipelined response behind one that began before the call', async (t) => {
+  const { cluster, handle, warnings } = await member(t)
+  const { server, socket, webSocket } = await service(t)
+  const client = await socket()
+  const send = async (): Promise<ServerResponse> => {
+    client.write('GET / HTTP/1.1\r\nHost: a\r\n\r\n')
+    return (await once(server, 'request'))[1]
+  }
+  const earlier = await send()
+  const { close } = handle({ server })
+  const [later, open] = [await send(), await webSocket()]
+  earlier.end('earlier')
+  const closed = close()
+  await closeOf(open)
+  later.end(cluster.state)
+  assert.match(await text(client), /earlier[\s\S]*alive$/)
+  await closed
+  assert.deepEqual(warnings, [])
 })
 
 test('leaves other servers of the process alone', async (t) => {

@@ -11,7 +11,7 @@ import {
   type Http2ServerResponse,
 } from 'node:http2'
 import { createServer as createHttpsServer } from 'node:https'
-import type { AddressInfo } from 'node:net'
+import type { AddressInfo, Server } from 'node:net'
 import type { Writable } from 'node:stream'
 import { Cluster, handleSignals } from 'folkmoot'
 import { WebSocketServer } from 'ws'
@@ -53,14 +53,14 @@ function handle(
 
 const tls = createCertificate('service')
 const settings = { enableConnectProtocol: true }
-const server = {
+const SERVERS: Record<string, () => Server> = {
   http: () => createServer(handle),
   https: () => createHttpsServer(tls, handle),
   http2: () => createSecureServer({ ...tls, settings }, handle),
   'http2 without TLS': () => createHttp2Server({ settings }, handle),
   'https on an http2 server': () => createSecureServer({ ...tls, allowHTTP1: true }, handle),
-}[protocol]?.()
-if (server === undefined) throw new Error(`no protocol ${protocol}`)
+}
+const server = SERVERS[protocol]()
 // As in Fastify, an idle connection would outlast the drain.
 Object.assign(server, { keepAliveTimeout: 72_000 })
 
