@@ -90,9 +90,6 @@ const COUNTS_GIVEN_AS_GAUGES = new Set([
   'folkmoot.udp.kernel-drops',
 ])
 
-/** Deprecated names, and those that replace them. Such a metric is exported under both. */
-const NEW_NAMES = new Map([['folkmoot.links.topic.jobs.age', 'folkmoot.links.topic.jobs.age.ms']])
-
 /**
  * The reports of the actors as one list, sorted by name. `common` labels are added to every value.
  */
@@ -126,8 +123,6 @@ export function metricsOf(
   for (const [name, { type, values }] of numbers) {
     const metric = { name, type, help: helpOf(name), values }
     metrics.push(...(COUNTS_GIVEN_AS_GAUGES.has(name) ? gaugeAndCounter(metric) : [metric]))
-    const newName = NEW_NAMES.get(name)
-    if (newName !== undefined) metrics.push({ ...metric, name: newName, help: helpOf(newName) })
   }
   for (const [name, values] of histograms)
     metrics.push({ name, type: 'histogram', help: helpOf(name), values })

@@ -13,7 +13,7 @@ export const withoutPromtool: string | false = withoutProgram('promtool')
 
 /** Remarks about names that cannot change, because dashboards use them. */
 const KNOWN = [
-  /^(folkmoot_(loop_lag|turn|host_stalled|links_handler_wait|links_topic_jobs_age)_ms|serf_coordinate_adjustment_ms) .* abbreviated units$/,
+  /^(folkmoot_(loop_lag|turn|host_stalled|links_handler_wait)_ms|serf_coordinate_adjustment_ms) .* abbreviated units$/,
   /^runtime_total_gc_pause_ns(_total)? .* abbreviated units$/,
   /^memberlist_(probeNode|pushPullNode) .* not 'camelCase'$/,
   /^serf_(queue_\w+|snapshot_appendLine) .* not 'camelCase'$/,
