@@ -27,12 +27,13 @@ const CALLS: Record<string, (caller: Cluster, ms: number) => Promise<unknown>> =
   },
 }
 
+// A drain waits before and after its leave, so it would cover two calls even if each wait saw only one.
 for (const [kind, call] of Object.entries(CALLS))
   for (const durations of [
-    [6_000, 14_000],
-    [14_000, 6_000],
+    [5_000, 10_000, 15_000],
+    [15_000, 10_000, 5_000],
   ])
-    test(`a drain waits for a ${kind} of ${durations[0]} ms and one of ${durations[1]} ms`, async (t) => {
+    test(`a drain waits for each ${kind}, with durations of ${durations.join(', ')} ms`, async (t) => {
       const { sim, caller } = await scene(t)
       const outcomes = durations.map((ms) =>
         call(caller, ms).then(
@@ -43,7 +44,7 @@ for (const [kind, call] of Object.entries(CALLS))
       await sim.advance('500ms')
       assert.equal((await sim.settled(caller.drain())).how, 'done')
       await sim.settled(caller.shutdown())
-      assert.deepEqual(await sim.settled(Promise.all(outcomes)), ['answered', 'answered'])
+      assert.deepEqual(await sim.settled(Promise.all(outcomes)), ['answered', 'answered', 'answered'])
     })
 
 async function failuresOf(cluster: Cluster): Promise<Record<string, number>> {
