@@ -85,7 +85,7 @@ const functions = {
     const headers = {
       connection: 'upgrade',
       upgrade: 'websocket',
-      'sec-websocket-version': 13,
+      'sec-websocket-version': '13',
       'sec-websocket-key': Buffer.alloc(16).toString('base64'),
     }
     const request = get(url + path, { agent, headers })
