@@ -25,8 +25,6 @@ const CURRENT_FIXTURES = [
   'support/actors',
   'support/faults',
   'support/link-world.js',
-  // It knows the remarks of promtool on the metrics that this build has added.
-  'support/promtool.js',
   'support/simulated/convergence.js',
 ]
 
