@@ -31,7 +31,8 @@ const CALLS: Record<string, (caller: Cluster, ms: number) => Promise<unknown>> =
 for (const [kind, call] of Object.entries(CALLS))
   for (const durations of [
     [5_000, 10_000, 15_000],
-    [15_000, 10_000, 5_000],
+    [10_000, 15_000, 5_000],
+    [15_000, 5_000, 10_000],
   ])
     test(`a drain waits for each ${kind}, with durations of ${durations.join(', ')} ms`, async (t) => {
       const { sim, caller } = await scene(t)
