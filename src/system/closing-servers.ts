@@ -78,7 +78,7 @@ export class ClosingServers {
     if (waits.length === 0)
       waits.push(
         connections.length > 0
-          ? 'clients to close their connections'
+          ? 'clients to finish an upload, or to close a connection of HTTP/2'
           : 'connections that were open before handleSignals() was called. Call it before the server accepts connections',
       )
     if (this.#untilFailure !== undefined)
@@ -120,7 +120,8 @@ export class ClosingServers {
     // An `until` that waits for the server to close has finished with its connections, and would never end.
     if (this.#step === 'until' && !isCloseAwaited) return
     for (const connection of connections) {
-      const isIdle = connection.responses.length === 0 && !connection.isClosedByClient
+      const { responses, upload, isClosedByClient } = connection
+      const isIdle = responses.length === 0 && upload?.complete !== false && !isClosedByClient
       connection.idleChecks = isIdle ? connection.idleChecks + 1 : 0
       if (connection.idleChecks >= IDLE_GRACE_CHECKS) connection.socket.destroy()
     }

@@ -25,6 +25,8 @@ export interface Connection {
   readonly socket: Socket
   /** In the order of their requests. */
   readonly responses: OpenResponse[]
+  /** The last request, if its body was still arriving when its response finished. */
+  upload: IncomingMessage | undefined
   session: Http2Session | undefined
   /** Whether only the client can tell when it has received all responses. */
   isClosedByClient: boolean
@@ -117,6 +119,7 @@ export class HttpConnections {
       this.#servers.set(server, localhostPortOf(server))
       if (!this.#isAccepting) this.#closeServer(server)
     }
+    this.#guardIdleClosing(server)
     onListening()
     this.#listen(server, 'listening', onListening)
     this.#listen(server, 'connection', (socket: Socket) => this.#onConnection(server, socket))
@@ -127,14 +130,22 @@ export class HttpConnections {
     )
   }
 
-  #closeServer(server: HttpServer): void {
-    // The method stays disabled, since `until` may close the server again, as `io.close()` does.
-    const original = Object.getOwnPropertyDescriptor(server, 'closeIdleConnections')
-    server.closeIdleConnections = () => undefined
-    this.#removals.unshift(() => {
-      if (original === undefined) delete server.closeIdleConnections
-      else Object.defineProperty(server, 'closeIdleConnections', original)
+  /** Every `close()` of the server calls this method, including that of `io.close()` or another signal handler. */
+  #guardIdleClosing(server: HttpServer): void {
+    const { closeIdleConnections } = server
+    if (closeIdleConnections === undefined) return
+    const isInherited = !Object.hasOwn(server, 'closeIdleConnections')
+    const isBeingRead = ({ responses }: Connection): boolean => responses[0]?.response?.writableEnded === true
+    server.closeIdleConnections = () => {
+      if (this.#isAccepting && ![...this.connections].some(isBeingRead)) closeIdleConnections.call(server)
+    }
+    this.#removals.push(() => {
+      if (isInherited) delete server.closeIdleConnections
+      else server.closeIdleConnections = closeIdleConnections
     })
+  }
+
+  #closeServer(server: HttpServer): void {
     this.#closingServerCount++
     // A server that is not listening passes an error to the callback, also after its last connection.
     server.close(() => {
@@ -166,6 +177,7 @@ export class HttpConnections {
     const connection: Connection = {
       socket,
       responses: [],
+      upload: undefined,
       session: undefined,
       isClosedByClient: false,
       idleChecks: 0,
@@ -193,10 +205,12 @@ export class HttpConnections {
     if (!this.#isAccepting) refuseFurtherRequests(connection)
   }
 
-  #onResponse({ response, socket }: RequestMessage): void {
-    const responses = this.#connectionOf(socket)?.responses
+  #onResponse({ request, response, socket }: RequestMessage): void {
+    const connection = this.#connectionOf(socket)
     // With pipelining, an earlier response can be older than this object.
-    if (responses?.[0]?.response === response) responses.shift()
+    if (connection?.responses[0]?.response !== response) return
+    connection.responses.shift()
+    connection.upload = request.complete ? undefined : request
   }
 
   #onSession(session: Http2Session): void {
@@ -247,11 +261,29 @@ function refuseFurtherRequests(connection: Connection): void {
   }
   // Node.js drops the pipelined responses behind one that closes the connection.
   const response = responses.at(-1)?.response
-  if (response === undefined || response.headersSent) return
-  const { setHeader } = response.setHeader('connection', 'close')
-  // A proxy copies `connection: keep-alive` from its upstream server.
-  response.setHeader = (name, value) =>
-    String(name).toLowerCase() === 'connection' ? response : setHeader.call(response, name, value)
+  if (response !== undefined && !response.headersSent) closeAfter(response)
+}
+
+/**
+ * Makes the response send `connection: close`, even if a proxy copies `keep-alive` from its upstream server.
+ * An early `setHeader()` would make `writeHead()` of Node.js 20 drop the repeated cookies of raw headers.
+ */
+function closeAfter(response: ServerResponse): void {
+  response.shouldKeepAlive = false
+  const { writeHead } = response
+  response.writeHead = (...args: unknown[]) => {
+    if (response.hasHeader('connection')) response.setHeader('connection', 'close')
+    return Reflect.apply(writeHead, response, args.map(withConnectionClose))
+  }
+}
+
+/** Raw headers are a list in which names and values alternate. Other arguments stay as they are. */
+function withConnectionClose(headers: unknown): unknown {
+  const isConnection = (name: unknown): boolean => String(name).toLowerCase() === 'connection'
+  if (Array.isArray(headers))
+    return headers.map((entry, i) => (i % 2 === 1 && isConnection(headers[i - 1]) ? 'close' : entry))
+  const name = Object.keys(Object(headers)).find(isConnection)
+  return name === undefined ? headers : { ...Object(headers), [name]: 'close' }
 }
 
 function localhostPortOf(server: Server): number | undefined {

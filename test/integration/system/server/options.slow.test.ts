@@ -387,18 +387,60 @@ test('serves the connections that wait in the backlog when the server begins to 
   assert.deepEqual(await Promise.all(bodies), Array(50).fill('served'))
 })
 
-test('tells a client to close although a proxy copies keep-alive from its upstream server', async (t) => {
+const COOKIES = ['a=1', 'b=2']
+const COOKIE_PAIRS = COOKIES.map((cookie) => ['Set-Cookie', cookie])
+
+/** A proxy copies `keep-alive` from its upstream server. */
+const HEADER_FORMS: Record<string, (response: ServerResponse) => ServerResponse> = {
+  'setHeader()': (response) =>
+    response.setHeader('Connection', 'keep-alive').setHeader('Set-Cookie', COOKIES),
+  'an object': (response) =>
+    response.writeHead(200, 'Fine', { Connection: 'keep-alive', 'Set-Cookie': COOKIES }),
+  'raw headers': (response) => response.writeHead(200, ['Connection', 'keep-alive', ...COOKIE_PAIRS.flat()]),
+  'a list of pairs': (response) => response.writeHead(200, COOKIE_PAIRS),
+}
+
+test('tells the clients to close, and keeps the other headers in each of their forms', async (t) => {
   const { handle } = await member(t)
   const { server, send, stoppedAccepting } = await service(t)
   const { close } = handle({ server })
-  const received = send('/')
-  const [, response] = await once(server, 'request')
+  const open = []
+  for (const [form, write] of Object.entries(HEADER_FORMS))
+    open.push({ form, write, received: send('/'), response: (await once(server, 'request'))[1] })
   const closed = close()
   await stoppedAccepting()
-  response.writeHead(200, { Connection: 'keep-alive', 'X-Upstream': 'copied' }).end()
-  const { headers } = (await received).resume()
-  assert.deepEqual([headers.connection, headers['x-upstream']], ['close', 'copied'])
+  for (const { form, write, received, response } of open) {
+    write(response).end()
+    const { headers } = (await received).resume()
+    assert.deepEqual([headers.connection, headers['set-cookie']], ['close', COOKIES], form)
+  }
   await closed
+})
+
+test("cuts off no slow reader if the application's own signal handler closes the server first", async (t) => {
+  const { handle, warnings } = await member(t)
+  const { server, send } = await service(t)
+  server.on('request', (_, response) => response.end(Buffer.alloc(30_000_000)))
+  const { close } = handle({ server })
+  const download = await send('/')
+  server.close()
+  const closed = close()
+  assert.equal(Buffer.concat(await download.toArray()).length, 30_000_000)
+  await closed
+  assert.deepEqual(warnings, [])
+})
+
+test('lets other code close the server with its idle connections, without a shutdown', async (t) => {
+  const { handle } = await member(t)
+  const { server, request } = await service(t)
+  handle({ server })
+  const { response, body } = await request()
+  response.end()
+  await body
+  server.close()
+  let isClosed = false
+  server.on('close', () => (isClosed = true))
+  await eventually('the server has closed', () => isClosed)
 })
 
 test('cuts off no pipelined response behind one that began before the call', async (t) => {
@@ -419,6 +461,22 @@ test('cuts off no pipelined response behind one that began before the call', asy
   assert.match(await text(client), /earlier[\s\S]*alive$/)
   await closed
   assert.deepEqual(warnings, [])
+})
+
+test('waits for an upload that the handler reads after it has responded', async (t) => {
+  const { handle, warnings } = await member(t)
+  const { server, socket, webSocket } = await service(t)
+  const { close } = handle({ server })
+  const [client, open] = [await socket(), await webSocket()]
+  client.write('PUT / HTTP/1.1\r\nHost: a\r\nContent-Length: 6\r\n\r\n안')
+  const [request, response] = await once(server, 'request')
+  const upload = text(request)
+  response.writeHead(202).end()
+  const closed = close()
+  await closeOf(open)
+  client.write('녕')
+  await closed
+  assert.deepEqual([await Promise.race([upload, 'cut off']), warnings], ['안녕', []])
 })
 
 test('leaves other servers of the process alone', async (t) => {
