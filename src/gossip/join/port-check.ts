@@ -8,6 +8,7 @@
  *                                                        '----> closed: unknown
  *
  * The first step spares members the second, which they would log as a connection without the key.
+ * A Serf agent that is too old for labels closes at the first step, and logs an error for each.
  */
 import type { ResolvedAddress } from '../../mail/mail.ts'
 import { MESSAGE } from '../../wire/message-types.ts'
