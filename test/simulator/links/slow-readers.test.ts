@@ -122,3 +122,23 @@ test('a caller can read the first part of 60 streams before the rest', async (t)
   assert.equal(streams.length, 60)
   for (const { value } of streams) assert.equal((await sim.settled(readAll(value))).length, 6)
 })
+
+test('a batch that is opened before it is read is served beside 100 slow downloads', async (t) => {
+  const { sim, a, b, c } = await scene(t, GATEWAY)
+  serve(b)
+  serve(c, 4)
+  const blocks = (count: number) => times(count, () => 65_536)
+  const download = async (i: number) => {
+    await sleep(10 * i)
+    let count = 0
+    for await (const _ of await a.request('n2', 'file', blocks(16), PATIENT))
+      count += await sleep(1_500).then(() => 1)
+    return count
+  }
+  const downloads = Promise.all(times(100, download))
+  await sim.advance('2s')
+  const open = () => a.requestAny('file', blocks(6), { name: 'n3', stream: true, timeout: 4_000 })
+  for (const parts of await sim.settled(Promise.all(times(20, open))))
+    assert.equal((await sim.settled(readAll(parts))).length, 6)
+  assert.deepEqual(new Set(await sim.settled(downloads)), new Set([16]))
+})
