@@ -97,14 +97,14 @@ async function runWithin(
     return await pool.run(task, { ...target, signal: overdue.signal })
   } catch (error) {
     if (overdue.signal.aborted) throw new HandlerTimeout(timeout)
-    throw isEmptyError(error) ? new InvalidArgument(EMPTY_ERROR) : error
+    throw isCloneError(error) ? new InvalidArgument(EMPTY_ERROR) : error
   } finally {
     clearTimeout(timer)
   }
 }
 
 /** The `DataCloneError` of a thread arrives as `{}` in Node.js 20, and as an `Error` without a message in 24. */
-function isEmptyError(error: unknown): boolean {
+function isCloneError(error: unknown): boolean {
   if (typeof error !== 'object' || error === null || Object.keys(error).length > 0) return false
-  return !('message' in error) || error.message === ''
+  return !('stack' in error) || String(error.stack).startsWith('DataCloneError')
 }

@@ -124,7 +124,7 @@ test('takes jobs, and says that it cannot stream', async (t) => {
   )
   assert.equal((await (await call(4)).next()).value.text(), 'data')
   assert.deepEqual((await (await call(6)).next()).value.json(), { _readableState: 1 })
-  for (const kind of [7, 9]) await assert.rejects(call(kind), /the handler threw: (?!.*subscribe)/)
+  for (const kind of [7, 9, 10]) await assert.rejects(call(kind), /the handler threw(?!.*subscribe)/)
 })
 
 test('explains a response that cannot leave its thread, also without stream: true', async (t) => {

@@ -36,6 +36,8 @@ export function stream({ payload }: HandledMessage): unknown {
   if (payload[0] === 7) throw new Error('its own error')
   if (payload[0] === 8) return (function* () {})()
   if (payload[0] === 9) throw { status: 404 }
+  // A refused connection to a host with two addresses has such an error.
+  if (payload[0] === 10) throw new AggregateError([])
   return [
     generate(),
     Readable.from(['x']),
