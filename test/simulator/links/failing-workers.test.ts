@@ -306,3 +306,27 @@ test('2% invalid jobs and cancelled jobs cause no warning', async (t) => {
   await play(60, 1_000, () => call('900', { signal: abortedAfter(500) }))
   assert.deepEqual(warnings, [])
 })
+
+test('jobs that have spent their timeout in the queue do not count against the larger worker', async (t) => {
+  const { sim, a, b, c } = await scene(t)
+  const work = (message: Message) => sleep(message.json<number>())
+  b.subscribe('job', work, { concurrency: 16 })
+  c.subscribe('job', work, { concurrency: 2 })
+  await sim.settled(a.subscribers('job'))
+  const answered: number[] = []
+  for (let batch = 0; batch < 3; batch++) {
+    const jobs = times(90, (i) => a.requestAny('job', 1_000 + ((i * 377) % 700), { timeout: 5_000 }))
+    const results = await sim.settled(Promise.allSettled(jobs))
+    answered.push(results.filter(({ status }) => status === 'fulfilled').length)
+    await sim.advance(1_500)
+  }
+  assert.ok(answered[0] > 50 && Math.min(...answered) >= answered[0] - 2, String(answered))
+})
+
+test('a broken worker is named although every fifth job is invalid', async (t) => {
+  const { send, healthy, warnings } = await outage(t)
+  healthy.handler = () => (healthy.calls % 5 === 0 ? fail() : 'ok')
+  await send(80)
+  assert.equal(warnings.length, 1)
+  assert.match(warnings[0], /worker "n3" keeps failing/)
+})
