@@ -27,10 +27,10 @@ import { bytesOf } from '../../../support/fake-socket.ts'
 
 /**
  * The fingerprint of each protocol. A released one may only gain what its first release ignores:
- * protocol 2 has the optional `hasUncountedLoss`, `missingSeeds`, `dnsCode` and `key` of a link, and
+ * protocol 2 has the optional `hasUncountedLoss`, `missingSeeds`, `dnsCode`, `otherProtocol` and `key` of a link, and
  * wider histograms after 2^32 samples.
  */
-const FINGERPRINTS: Record<number, string> = { 1: '969c630b840aed4e', 2: '0097a437cb207721' }
+const FINGERPRINTS: Record<number, string> = { 1: '969c630b840aed4e', 2: '6396faa1294991bc' }
 
 const ROOTS = {
   'workers/share/mail.ts': ['ToHost', 'ToAttached', 'TagsSet'],
