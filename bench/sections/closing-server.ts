@@ -11,12 +11,14 @@ import { Schedule } from '../schedule.ts'
 const CONNECTIONS = 50
 const TURN_MS = 100
 const TURNS = { warmUp: 10, measured: 20 }
-const ROUNDS = { quick: 1, full: 16, stops: 3 }
+const ROUNDS = { quick: 1, full: 24, stops: 3 }
 const REQUEST = Buffer.from('GET /hello HTTP/1.1\r\nHost: localhost\r\n\r\n')
 const UPGRADE = 'GET / HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n'
 
 /** What each client sends before it falls silent. */
 const IDLE_CLIENTS = { none: undefined, 'a WebSocket': UPGRADE, 'a connection without a request': '' }
+
+type Option = 'with' | 'without'
 
 interface Service {
   readonly child: ChildProcess
@@ -28,7 +30,7 @@ interface Rate {
   readonly cpuMicroseconds: number
 }
 
-async function start(option: 'with' | 'without'): Promise<Service> {
+async function start(option: Option): Promise<Service> {
   const child = fork(new URL('../load/closing-server.js', import.meta.url), [option])
   killAtExit(child)
   const [{ port }] = await once(child, 'message')
@@ -66,10 +68,10 @@ async function load(service: Service, sockets: readonly Socket[]): Promise<Rate>
   return { perSecond, cpuMicroseconds: ((await cpuMicrosecondsOf(service)) - cpuBefore) / responses }
 }
 
-/** The rates without the option and with it, of two new processes. */
-async function measuredPair(): Promise<Rate[]> {
+/** The rates of two new processes, in the given order. */
+async function measuredPair(options: readonly Option[]): Promise<Rate[]> {
   const entrants = await Promise.all(
-    (['without', 'with'] as const).map(async (option) => {
+    options.map(async (option) => {
       const service = await start(option)
       return { service, sockets: await Promise.all(Array.from({ length: CONNECTIONS }, () => open(service))) }
     }),
@@ -89,7 +91,8 @@ async function rateTable(rounds: number, log: Context['log']): Promise<Table> {
   const pairs: Rate[][] = []
   for (let round = 1; round <= rounds; round++) {
     log(`round ${round} of ${rounds}`)
-    pairs.push(await measuredPair())
+    if (round % 2 === 0) pairs.push(await measuredPair(['without', 'with']))
+    else pairs.push((await measuredPair(['with', 'without'])).reverse())
   }
   const row = (measurement: string, what: keyof Rate): Table['rows'][number] => ({
     measurement,
