@@ -8,7 +8,7 @@ import type { Server } from 'node:net'
 import { DESCRIBE_WAIT, type DrainOptions } from '../cluster/drain.ts'
 import { phrase, quote } from '../cluster/unfinished-work.ts'
 import { messageOf } from '../util/error-text.ts'
-import { HttpConnections, type OpenResponse } from './http-connections.ts'
+import { HttpConnections, isIdle, type OpenRequest, openRequestsOf } from './http-connections.ts'
 import { clearInterval, performance, setImmediate, setInterval, sleep } from './timers.ts'
 
 /** A client may have sent a request on a connection that looks idle, or may still be closing its WebSocket. */
@@ -70,8 +70,8 @@ export class ClosingServers {
 
   /** The phrases that follow "It was still waiting for" in the warning of the deadline. */
   #describeWait(): string[] {
-    const connections = [...this.#http.connections]
-    const responses = connections.flatMap((connection) => connection.responses)
+    const connections = [...this.#http.connections.values()]
+    const responses = connections.flatMap(openRequestsOf)
     const count = responses.length === 1 ? '1 open response' : `${responses.length} open responses`
     const waits = phrase(`${count} to`, responses.map(describeRequest))
     if (this.#step !== 'connections') return [this.#step, ...waits]
@@ -119,10 +119,8 @@ export class ClosingServers {
     const { connections, tcpSockets, isCloseAwaited } = this.#http
     // An `until` that waits for the server to close has finished with its connections, and would never end.
     if (this.#step === 'until' && !isCloseAwaited) return
-    for (const connection of connections) {
-      const { responses, upload, isClosedByClient } = connection
-      const isIdle = responses.length === 0 && upload?.complete !== false && !isClosedByClient
-      connection.idleChecks = isIdle ? connection.idleChecks + 1 : 0
+    for (const connection of connections.values()) {
+      connection.idleChecks = isIdle(connection) ? connection.idleChecks + 1 : 0
       if (connection.idleChecks >= IDLE_GRACE_CHECKS) connection.socket.destroy()
     }
     // Without any connection, the remaining sockets are those that have not finished a TLS handshake.
@@ -132,6 +130,6 @@ export class ClosingServers {
 }
 
 /** The query can hold secrets. */
-function describeRequest({ method, url = '' }: OpenResponse): string {
+function describeRequest({ method, url = '' }: OpenRequest): string {
   return quote(`${method} ${url.split(/[?#]/, 1)[0]}`)
 }

@@ -3,30 +3,26 @@
  *
  * Node.js cannot close these servers by itself: `close()` takes a connection for idle as soon as `end()`
  * was called, although a slow client is still reading, and it waits for connections that have no request.
- * Requests are read from diagnostics channels, because Socket.IO replaces the listeners of `request`.
  */
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
-import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { ServerResponse } from 'node:http'
 import type { Http2Session, Http2Stream, IncomingHttpHeaders } from 'node:http2'
 import type { Server, Socket } from 'node:net'
+import { closeAfter, currentResponseOf, isHttp1, lastRequestOf } from './http1-sockets.ts'
 
 /** `close()` of an HTTP server calls `closeIdleConnections()`. A plain HTTP/2 server lacks that method. */
 type HttpServer = Server & { closeIdleConnections?: () => void }
 
-export interface OpenResponse {
+/** A request whose response is unfinished. */
+export interface OpenRequest {
   readonly method: string | undefined
-  /** As the client has sent it. Routers change the `url` of a request. */
   readonly url: string | undefined
-  /** Undefined for HTTP/2. */
-  readonly response?: ServerResponse
 }
 
 export interface Connection {
   readonly socket: Socket
-  /** In the order of their requests. */
-  readonly responses: OpenResponse[]
-  /** The last request, if its body was still arriving when its response finished. */
-  upload: IncomingMessage | undefined
+  /** The open streams of HTTP/2. */
+  readonly streams: Set<OpenRequest>
   session: Http2Session | undefined
   /** Whether only the client can tell when it has received all responses. */
   isClosedByClient: boolean
@@ -35,7 +31,6 @@ export interface Connection {
 }
 
 interface RequestMessage {
-  readonly request: IncomingMessage
   readonly response: ServerResponse
   readonly socket: Socket
   readonly server: HttpServer
@@ -51,13 +46,13 @@ export function isHttpServer(value: unknown): value is Server {
 }
 
 export class HttpConnections {
-  /** A connection that was open before this object existed is added at its next request. */
-  readonly connections = new Set<Connection>()
+  /** Of the connections that were open before this object existed, those of HTTP/1 are added at the stop. */
+  readonly connections = new Map<Socket, Connection>()
   /** The TCP connections under TLS, including those whose handshake has not ended. */
   readonly tcpSockets = new Set<Socket>()
   /** The servers, with the port of each one that has listened on an address of `localhost`. */
   readonly #servers = new Map<HttpServer, number | undefined>()
-  /** A socket has its connection in this property, which the socket proxy of an HTTP/2 session passes on. */
+  /** An HTTP/2 session exposes only a proxy of its socket. That passes on this property, which has the connection. */
   readonly #key = Symbol('folkmoot.connection')
   readonly #removals: (() => void)[] = []
   readonly #onClosed: () => void
@@ -70,8 +65,6 @@ export class HttpConnections {
   constructor(servers: readonly Server[], onClosed: () => void) {
     this.#onClosed = onClosed
     for (const server of new Set(servers)) this.#addServer(server)
-    this.#subscribe('http.server.request.start', (message) => this.#onRequest(Object(message)))
-    this.#subscribe('http.server.response.finish', (message) => this.#onResponse(Object(message)))
     this.#subscribe('net.server.socket', (message) => this.#onAccepted(Object(message).socket))
   }
 
@@ -93,25 +86,31 @@ export class HttpConnections {
   stopAccepting(): void {
     if (!this.#isAccepting) return
     this.#isAccepting = false
-    for (const connection of this.connections) refuseFurtherRequests(connection)
+    // Socket.IO replaces the listeners of `request`, and an HTTP/2 server changes its API if it has one.
+    this.#subscribe('http.server.request.start', (message) => this.#onLateRequest(Object(message)))
+    for (const socket of this.#acceptedSockets().filter(isHttp1)) this.#addConnection(socket)
+    for (const connection of this.connections.values()) refuseFurtherRequests(connection)
     for (const server of this.#servers.keys()) this.#closeServer(server)
   }
 
   destroy(): void {
     this.stopAccepting()
-    // Only this list of Node.js has the WebSockets and HTTP/2 sessions that were open before this object existed.
-    const handles: Socket[] = Object(process)._getActiveHandles?.() ?? []
-    const accepted = handles.filter((handle) => this.#servers.has(Object(handle).server))
-    for (const { socket, session } of this.connections) {
+    for (const { socket, session } of this.connections.values()) {
       session?.destroy()
       socket.destroy()
     }
-    for (const socket of [...this.tcpSockets, ...accepted]) socket.destroy()
+    for (const socket of [...this.tcpSockets, ...this.#acceptedSockets()]) socket.destroy()
     this.removeListeners()
   }
 
   removeListeners(): void {
     for (const remove of this.#removals.splice(0)) remove()
+  }
+
+  /** Only this list of Node.js has the connections that were open before this object existed. */
+  #acceptedSockets(): Socket[] {
+    const handles: Socket[] = Object(process)._getActiveHandles?.() ?? []
+    return handles.filter((handle) => this.#servers.has(Object(handle).server))
   }
 
   #addServer(server: HttpServer): void {
@@ -135,9 +134,10 @@ export class HttpConnections {
     const { closeIdleConnections } = server
     if (closeIdleConnections === undefined) return
     const isInherited = !Object.hasOwn(server, 'closeIdleConnections')
-    const isBeingRead = ({ responses }: Connection): boolean => responses[0]?.response?.writableEnded === true
+    const isBeingRead = (socket: Socket): boolean => currentResponseOf(socket)?.writableEnded === true
     server.closeIdleConnections = () => {
-      if (this.#isAccepting && ![...this.connections].some(isBeingRead)) closeIdleConnections.call(server)
+      if (this.#isAccepting && ![...this.connections.keys()].some(isBeingRead))
+        closeIdleConnections.call(server)
     }
     this.#removals.push(() => {
       if (isInherited) delete server.closeIdleConnections
@@ -174,47 +174,36 @@ export class HttpConnections {
   }
 
   #addConnection(socket: Socket): Connection {
-    const connection: Connection = {
+    const connection: Connection = this.connections.get(socket) ?? {
       socket,
-      responses: [],
-      upload: undefined,
+      streams: new Set(),
       session: undefined,
       isClosedByClient: false,
       idleChecks: 0,
     }
     Reflect.set(socket, this.#key, connection)
     // A socket that another server passes on can have closed meanwhile.
-    if (socket.destroyed) return connection
-    this.connections.add(connection)
+    if (socket.destroyed || this.connections.has(socket)) return connection
+    this.connections.set(socket, connection)
     socket.once('close', () => {
-      this.connections.delete(connection)
+      this.connections.delete(socket)
       this.#onClosed()
     })
     return connection
   }
 
-  #connectionOf(socket: Socket | undefined): Connection | undefined {
-    return Object(socket)[this.#key]
+  #connectionOf(session: Http2Session | undefined): Connection | undefined {
+    return Object(session?.socket)[this.#key]
   }
 
-  #onRequest({ request, response, socket, server }: RequestMessage): void {
+  #onLateRequest({ response, socket, server }: RequestMessage): void {
     if (!this.#servers.has(server)) return
-    const connection = this.#connectionOf(socket) ?? this.#addConnection(socket)
-    connection.responses.push({ method: request.method, url: request.url, response })
-    connection.idleChecks = 0
-    if (!this.#isAccepting) refuseFurtherRequests(connection)
-  }
-
-  #onResponse({ request, response, socket }: RequestMessage): void {
-    const connection = this.#connectionOf(socket)
-    // With pipelining, an earlier response can be older than this object.
-    if (connection?.responses[0]?.response !== response) return
-    connection.responses.shift()
-    connection.upload = request.complete ? undefined : request
+    this.#addConnection(socket).idleChecks = 0
+    closeAfter(response)
   }
 
   #onSession(session: Http2Session): void {
-    const connection = this.#connectionOf(session.socket)
+    const connection = this.#connectionOf(session)
     if (connection === undefined) return
     connection.session = session
     if (!this.#isAccepting) refuseFurtherRequests(connection)
@@ -222,7 +211,7 @@ export class HttpConnections {
 
   #onStream(stream: Http2Stream, headers: IncomingHttpHeaders): void {
     const { session } = stream
-    const connection = this.#connectionOf(session?.socket)
+    const connection = this.#connectionOf(session)
     if (connection === undefined) {
       // The session is older than this object. It closes by itself after its last stream.
       if (!this.#isAccepting) session?.close()
@@ -231,10 +220,9 @@ export class HttpConnections {
     connection.session = session
     // This method opens a WebSocket or a tunnel.
     if (headers[':method'] === 'CONNECT') return
-    const { responses } = connection
-    const open: OpenResponse = { method: headers[':method'], url: headers[':path'] }
-    responses.push(open)
-    stream.once('close', () => responses.splice(responses.indexOf(open), 1))
+    const request: OpenRequest = { method: headers[':method'], url: headers[':path'] }
+    connection.streams.add(request)
+    stream.once('close', () => connection.streams.delete(request))
     if (!this.#isAccepting) refuseFurtherRequests(connection)
   }
 
@@ -250,40 +238,31 @@ export class HttpConnections {
   }
 }
 
+export function openRequestsOf({ socket, streams }: Connection): OpenRequest[] {
+  const request = currentResponseOf(socket)?.req
+  if (request === undefined) return [...streams]
+  // The routers of Express change the `url`.
+  return [{ method: request.method, url: Object(request).originalUrl ?? request.url }]
+}
+
+/** A handler can still be reading an upload after it has responded. */
+export function isIdle(connection: Connection): boolean {
+  const isUploading = lastRequestOf(connection.socket)?.complete === false
+  return openRequestsOf(connection).length === 0 && !isUploading && !connection.isClosedByClient
+}
+
 function refuseFurtherRequests(connection: Connection): void {
-  const { session, responses } = connection
+  const { socket, session, streams } = connection
   if (session !== undefined) {
     // An HTTP/2 client acknowledges data as it reads. A closed socket would answer that with a reset,
     // which discards the rest of the response in the kernel's buffer.
-    connection.isClosedByClient ||= responses.length > 0
+    connection.isClosedByClient ||= streams.size > 0
     session.close()
     return
   }
   // Node.js drops the pipelined responses behind one that closes the connection.
-  const response = responses.at(-1)?.response
-  if (response !== undefined && !response.headersSent) closeAfter(response)
-}
-
-/**
- * Makes the response send `connection: close`, even if a proxy copies `keep-alive` from its upstream server.
- * An early `setHeader()` would make `writeHead()` of Node.js 20 drop the repeated cookies of raw headers.
- */
-function closeAfter(response: ServerResponse): void {
-  response.shouldKeepAlive = false
-  const { writeHead } = response
-  response.writeHead = (...args: unknown[]) => {
-    if (response.hasHeader('connection')) response.setHeader('connection', 'close')
-    return Reflect.apply(writeHead, response, args.map(withConnectionClose))
-  }
-}
-
-/** Raw headers are a list in which names and values alternate. Other arguments stay as they are. */
-function withConnectionClose(headers: unknown): unknown {
-  const isConnection = (name: unknown): boolean => String(name).toLowerCase() === 'connection'
-  if (Array.isArray(headers))
-    return headers.map((entry, i) => (i % 2 === 1 && isConnection(headers[i - 1]) ? 'close' : entry))
-  const name = Object.keys(Object(headers)).find(isConnection)
-  return name === undefined ? headers : { ...Object(headers), [name]: 'close' }
+  const response = currentResponseOf(socket)
+  if (response !== undefined && response.req === lastRequestOf(socket)) closeAfter(response)
 }
 
 function localhostPortOf(server: Server): number | undefined {

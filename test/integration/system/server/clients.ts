@@ -249,11 +249,7 @@ const CLIENTS: Record<string, (trial: Trial) => Promise<void>> = {
     } else {
       const socket = await trial.socket()
       socket.write(paths.map((path) => `GET ${path} HTTP/1.1\r\nHost: localhost\r\n\r\n`).join(''))
-      bodies = text(socket).then((received) => {
-        const wishes = received.match(/(?<=^connection: )\S+/gim)
-        assert.deepEqual(wishes, ['keep-alive', 'keep-alive', 'close'])
-        return received.match(/\/\w+ alive/g) ?? []
-      })
+      bodies = text(socket).then((received) => received.match(/\/\w+ alive/g) ?? [])
     }
     await trial.service.printed(/handling \/third/)
     await trial.stopBeyondGrace()

@@ -149,7 +149,7 @@ test('names the open responses at the deadline, and destroys their connections b
   const { handle, warnings } = await member(t)
   const { server, request } = await service(t)
   // A router of Express changes the URL.
-  server.on('request', (incoming) => (incoming.url = '/'))
+  server.on('request', (incoming) => Object.assign(incoming, { originalUrl: incoming.url, url: '/' }))
   let destroyed: unknown[] = []
   const ended = () => (destroyed = requests.map(({ response }) => response.req.socket.destroyed))
   const { close } = handle({ server, drain: { deadline: 3_000 }, ended })
@@ -311,18 +311,16 @@ test('cuts off no slow reader and ends idle connections if until closes the serv
   assert.equal(Object.hasOwn(server, 'closeIdleConnections'), false)
 })
 
-test('cuts off no response that began before the call', async (t) => {
+test('cuts off no response that began before the call, and closes an idle connection of that time', async (t) => {
   const { cluster, handle, warnings } = await member(t)
-  const { server, request, webSocket } = await service(t)
-  const { response, body } = await request()
+  const { server, request, socket, webSocket } = await service(t)
+  const [{ response, body }] = [await request(), await socket()]
   const { close } = handle({ server })
   const open = await webSocket()
   const closed = close()
   await closeOf(open)
   response.end(cluster.state)
   assert.equal(await body, 'alive')
-  // The next request on that connection is told to close it.
-  ;(await request()).response.end()
   await closed
   assert.deepEqual(warnings, [])
 })
@@ -492,7 +490,11 @@ test('leaves other servers of the process alone', async (t) => {
 test('removes its listeners with the handlers, and close() still finishes a response', async (t) => {
   const { cluster, handle, warnings } = await member(t)
   const { server, request, stoppedAccepting } = await service(t)
-  const counts = () => [server.listenerCount('connection'), hasSubscribers('http.server.request.start')]
+  const counts = () => [
+    server.listenerCount('connection'),
+    hasSubscribers('http.server.request.start'),
+    hasSubscribers('net.server.socket'),
+  ]
   const before = counts()
   const handlers = handle({ server })
   handlers()
