@@ -5,6 +5,7 @@ import { once } from 'node:events'
 import { Agent, createServer, get, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { connect as connectHttp2, createServer as createHttp2Server } from 'node:http2'
 import { type AddressInfo, connect, type Server as NetServer, Socket } from 'node:net'
+import { Duplex, PassThrough } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { type TestContext, test } from 'node:test'
 import { type Cluster, handleSignals, type SignalOptions } from 'folkmoot'
@@ -477,12 +478,37 @@ test('waits for an upload that the handler reads after it has responded', async 
   assert.deepEqual([await Promise.race([upload, 'cut off']), warnings], ['안녕', []])
 })
 
+test('leaves an HTTP/2 connection that was busy open until its client closes it', async (t) => {
+  const { handle, warnings } = await member(t)
+  const server = createHttp2Server()
+  const { close } = handle({ server, drain: { until: () => once(response.end('whole').stream, 'close') } })
+  await listen(server)
+  const halfOpen = () => connect({ host: '127.0.0.1', port: portOf(server), allowHalfOpen: true })
+  const [busy, idle, requests] = [halfOpen(), halfOpen().resume(), new PassThrough()]
+  t.after(() => [busy.destroy(), idle.destroy()])
+  // The end of the session does not reach the server.
+  requests.pipe(busy, { end: false })
+  const createConnection = () => Duplex.from({ readable: busy.pipe(new PassThrough()), writable: requests })
+  const session = connectHttp2('http://localhost', { createConnection }).on('error', () => undefined)
+  const body = text(session.request())
+  const [, response] = await once(server, 'request')
+  const count = () => new Promise((resolve) => server.getConnections((_, open) => resolve(open)))
+  await eventually('both connections', async () => (await count()) === 2)
+  const closed = close()
+  assert.equal(await body, 'whole')
+  await eventually('the end of the grace', async () => (await count()) !== 2)
+  assert.equal(await count(), 1)
+  busy.end()
+  await closed
+  assert.deepEqual(warnings, [])
+})
+
 test('leaves other servers of the process alone', async (t) => {
   const { handle } = await member(t)
   const [given, other] = [await service(t), await service(t)]
-  const { close } = handle({ server: given.server })
-  const { response, body } = await other.request()
-  await close()
+  const request = given.stoppedAccepting().then(() => other.request())
+  await handle({ server: given.server, drain: { until: request } }).close()
+  const { response, body } = await request
   response.end('whole')
   assert.deepEqual([await body, other.server.listening], ['whole', true])
 })
