@@ -57,6 +57,27 @@ test('answers queries by asynchronous handlers in virtual time', async (t) => {
   }
 })
 
+test('answers equal queries that two members send at the same time', async (t) => {
+  const program = (cluster: Cluster) => cluster.on('query', (query) => query.respond('pong'))
+  const sim = await simulation(t, { nodes: 3, program })
+  const queries = sim.nodes.slice(0, 2).map(({ cluster }) => cluster.query('ping').finished)
+  const results = await sim.settled(Promise.all(queries))
+  for (const { answers } of results) assert.equal(answers.length, 3)
+})
+
+test('delivers the equal events that a program sends at each start', async (t) => {
+  const program = (cluster: Cluster, { name }: { name: string }) => cluster.userEvent('started', name)
+  const sim = await simulation(t, { nodes: 3, program })
+  const [restarted, observer] = sim.nodes
+  await sim.advance('10s')
+  const received: string[] = []
+  observer.cluster.on('user-event', (event) => received.push(`${event.text()} at ${event.lamportTime}`))
+  restarted.kill()
+  await restarted.restart()
+  await sim.advance('1m')
+  assert.deepEqual(received, [`${restarted.name} at 1`])
+})
+
 test('stops the timers of a killed process, and restarts its program', async (t) => {
   const ticks: string[] = []
   let lives = 0

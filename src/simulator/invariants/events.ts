@@ -61,7 +61,7 @@ const EVENTS: Partial<Record<Transition['kind'], number>> = {
 /** Checks the transitions of one process. */
 export class EventInvariants {
   readonly #seen = new Map<string, Seen>()
-  /** The senders of the events and queries so far, by their content. */
+  /** The origins of the events and queries so far, by their content. */
   readonly #events = new Map<string, string[]>()
   /** Members that a roll call has failed, and how many of their returns are still to be seen. */
   readonly #localVerdicts = new Map<string, number>()
@@ -88,13 +88,15 @@ export class EventInvariants {
   }
 
   #verifyOnce(transition: Transition): void {
-    const { kind, name, detail, source = '' } = transition
+    const { kind, name, detail, source = '', originId } = transition
     const what = `${kind} ${name} ${detail}`
-    const sources = this.#events.get(what) ?? []
-    // Two members can send equal events at one Lamport time. An event without a sender may be either.
-    if (sources.some((other) => other === source || other === '' || source === ''))
+    const origin = originId === undefined ? '' : `${source} ${originId}`
+    const origins = this.#events.get(what) ?? []
+    // Two members, or a member before and after a restart, can send equal messages at one Lamport time.
+    // An event without a sender may be either.
+    if (origins.some((other) => other === origin || other === '' || origin === ''))
       throw broken(`a ${kind === 'user' ? 'user event' : 'query'} reaches a host at most once`, transition)
-    this.#events.set(what, [...sources, source])
+    this.#events.set(what, [...origins, origin])
   }
 
   #verifyMember(transition: Transition): void {

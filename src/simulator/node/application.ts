@@ -41,6 +41,8 @@ export interface Transition {
   detail: string
   /** The sender of a user event, if it is known. */
   source?: string
+  /** Tells equal messages apart: the ID of a query, or the process number of a user event's known sender. */
+  originId?: number
 }
 
 const KINDS: Record<number, Transition['kind']> = {
@@ -132,12 +134,17 @@ export class SimulatedApplication {
 function messageIn(
   reader: EventReader,
   kind: Transition['kind'],
-): Pick<Transition, 'kind' | 'name' | 'detail' | 'source'> {
+): Pick<Transition, 'kind' | 'name' | 'detail' | 'source' | 'originId'> {
   if (kind === 'user' && reader.lostEvents > 0)
     return { kind: 'lost', name: textOf(reader.senderName), detail: String(reader.lostEvents) }
-  const detail = `${reader.lamportTime} ${textOf(reader.payload)}`
-  const source = kind === 'user' ? textOf(reader.senderName) : ''
-  return { kind, name: textOf(reader.eventName), detail, ...(source !== '' && { source }) }
+  const message = {
+    kind,
+    name: textOf(reader.eventName),
+    detail: `${reader.lamportTime} ${textOf(reader.payload)}`,
+  }
+  if (kind === 'query') return { ...message, originId: readQueryRecord(reader).id }
+  const source = textOf(reader.senderName)
+  return source === '' ? message : { ...message, source, originId: reader.processNumber }
 }
 
 /**
