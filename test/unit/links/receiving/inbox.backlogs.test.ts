@@ -102,6 +102,22 @@ test('refuses each waiting request shortly before its deadline', async () => {
   assert.equal(a.timers.size, 0)
 })
 
+for (const times of [
+  [1_000, 3_000],
+  [3_000, 1_000],
+])
+  test(`refuses the requests of two backlogs before their deadlines of ${times.join(' and ')} ms`, async () => {
+    const { link, run, hold } = await accepted()
+    for (const [index, topic] of ['t', 'u'].entries()) {
+      hold(topic, { concurrency: 1 })
+      await link.send(`message ${topic}`, deadline(times[index], 0), `request ${topic} #${times[index]}`)
+    }
+    await run(999)
+    assert.deepEqual(link.numbersOf('failure'), [1_000])
+    await run(2_000)
+    assert.deepEqual(link.numbersOf('failure'), [1_000, 3_000])
+  })
+
 test('subtracts the time that a request has spent in the sockets', async () => {
   const { a, link, run } = await accepted()
   a.subscribe('t', () => undefined)
@@ -134,9 +150,9 @@ async function standing(stepsMs: number[], waiting: number) {
     await run(ms)
     await finish()
   }
-  const offer = async (ms: number) => {
+  const offer = async (ms: number, topic = 't') => {
     link.take()
-    await link.send(deadline(ms, world.now), `request t #${ms}`)
+    await link.send(deadline(ms, world.now), `request ${topic} #${ms}`)
     return link.take()
   }
   return { ...scene, finish, calls, offer }
@@ -193,6 +209,22 @@ for (const [pauseMs, timeMs, failures] of [
     await finish()
     assert.deepEqual(link.numbersOf('failure'), failures)
   })
+
+test('does not judge the backlog of a topic by the overload of another', async () => {
+  const { link, run, offer, finish, hold } = await standing([100, 100], 1)
+  const other = hold('u', { concurrency: 1 })
+  await offer(40)
+  await run(100)
+  await finish()
+  await finish()
+  await run(100)
+  await link.send('message u')
+  await offer(224, 'u')
+  await run(100)
+  await other.finish()
+  assert.deepEqual(link.numbersOf('failure'), [40])
+  assert.equal(other.calls.length, 2)
+})
 
 test('drops a cancelled request from its backlog at once, and answers no cancelled one', async () => {
   const { a, link, hold } = await accepted()
@@ -259,6 +291,18 @@ test('reports gaps in their place in a backlog, and adjacent ones once', async (
   await finish()
   assert.deepEqual(a.log, ['2', 'lost', '3', 'lost'])
   assert.equal(a.stats['links.refused'], 1)
+})
+
+test('reports a gap without a topic again behind each backlog of its sender', async () => {
+  const { a, link, hold } = await accepted()
+  const held = ['t', 'u'].map((topic) => hold(topic, { concurrency: 1 }))
+  a.onLost = () => a.log.push('lost')
+  await link.send('message t', 'message t', 'message u', 'message u', 'gap')
+  assert.deepEqual(a.log.splice(0), ['lost'])
+  for (const { finish } of held) {
+    await finish()
+    assert.deepEqual(a.log.splice(0), ['lost'])
+  }
 })
 
 test('reports a message without memory before the next one, whose subscription the listener can change', async () => {

@@ -12,6 +12,12 @@ function scene() {
   })
   const ask = (topic = 't', key = '') =>
     script.a.links.subscribers.list(topic, { key, members: () => script.world.alive })
+  /** Asks with a filter that selects one member. */
+  const askFor = (member: string) =>
+    script.a.links.subscribers.list('t', {
+      key: member,
+      members: () => script.world.alive.filter(({ name }) => name === member),
+    })
   /** The subscribers, and after a question mark the unreachable members. */
   const list = async (topic?: string, key?: string) => {
     const result = await script.world.outcome(ask(topic, key))
@@ -25,7 +31,7 @@ function scene() {
     await script.run(ms)
     return listener.topics.splice(0).sort().join()
   }
-  return { ...script, listener, ask, list, events }
+  return { ...script, listener, ask, askFor, list, events }
 }
 
 test('reports one change once, and only for topics that were asked for', async () => {
@@ -165,9 +171,9 @@ for (const end of ['stopCalls', 'close'] as const)
     member('c').answer = 'greeting'
     const [reply, inbound] = [await request(), await dial()]
     await events()
-    const [pending, error] = [ask(), new RangeError()]
-    void a.links[end](error)
-    assert.equal(await world.outcome(pending, 0), error)
+    const [pending, reason] = [Promise.allSettled([ask(), ask('u')]), new RangeError()]
+    void a.links[end](reason)
+    assert.deepEqual(await world.outcome(pending, 0), Array(2).fill({ status: 'rejected', reason }))
     b.list('left')
     assert.equal(await events(3_000), '')
     assert.equal(reply.state, 'RangeError')
@@ -224,4 +230,41 @@ test('reports to a later listener although it has had no link so far', async () 
   await run(2_000)
   listener.isOn = true
   assert.match(await events(500), /^t/)
+})
+
+for (const [first, second] of ['bc', 'cb'])
+  test(`reports a change for the filter of ${second}, which was asked for after that of ${first}`, async () => {
+    const { world, b, member, events, askFor } = scene()
+    const members = { b, c: member('c') }
+    for (const name of [first, second]) await world.outcome(askFor(name))
+    assert.equal(await events(), '')
+    await members[second as keyof typeof members].link.send('unsubscribe t')
+    assert.equal(await events(), 't')
+  })
+
+for (const blocked of [1, 2])
+  test(`waits for the blocked process ${blocked} of a share, and lists its member as unreachable`, async () => {
+    const { world, b, list } = scene()
+    b.processes = [1, 2]
+    b.blocked = [blocked]
+    assert.equal(await list(), `b${3 - blocked},?b`)
+    assert.equal(world.now, 2_000)
+  })
+
+for (const [early, late] of ['bc', 'cb'])
+  test(`waits for the topics of ${late}, although ${early} has had its 2 s`, async () => {
+    const { world, b, member, list, askFor } = scene()
+    b.answer = member('c').answer = 'greeting'
+    await world.outcome(askFor(early))
+    assert.equal(await list(), '?b,?c')
+    assert.equal(world.now, 4_000)
+  })
+
+test('resolves a call whose members have answered, while an earlier call still waits', async () => {
+  const { world, b, member, askFor } = scene()
+  b.answer = 'greeting'
+  member('c')
+  void askFor('b')
+  assert.deepEqual(await world.outcome(askFor('c')), [{ name: 'c', process: 7 }])
+  assert.equal(world.now, 0)
 })
