@@ -7,26 +7,25 @@ import type { Script } from './scripted.ts'
 export const [JOBS, STREAMS] = [`mode #${MODE.job}`, `mode #${MODE.stream}`]
 export const SMALL_BUDGET = { memoryLimitBytes: 32 * MiB }
 
-/** Calls `requestAny()` with all members as workers. The state is `pending`, `resolved` or an error's message. */
-export function submit(
-  { a, world }: Pick<Script, 'a' | 'world'>,
-  options?: JobOptions,
-  payload: unknown = '',
-) {
-  const { sender } = a.links
+/** The queue of a topic and a filter, with all members as workers. */
+export function jobQueueOf({ a, world }: Pick<Script, 'a' | 'world'>, topic = 't', filter = '') {
+  const { jobs } = a.links.sender
   const query = {
     isDraining: () => false,
     members: () => world.members,
     drainingMembers: () => undefined,
     explainNoWorker: () => 'none',
   }
+  return jobs.find(topic, filter) ?? jobs.create(topic, filter, query)
+}
+
+/** Calls `requestAny()` with all members as workers. The state is `pending`, `resolved` or an error's message. */
+export function submit(script: Pick<Script, 'a' | 'world'>, options?: JobOptions, payload: unknown = '') {
   const job = { state: 'pending' }
-  const ended = sender
-    .requestAny(sender.jobs.find('t', '') ?? sender.jobs.create('t', '', query), payload, options)
-    .then(
-      () => Object.assign(job, { state: 'resolved' }),
-      ({ message }) => Object.assign(job, { state: message }),
-    )
+  const ended = script.a.links.sender.requestAny(jobQueueOf(script), payload, options).then(
+    () => Object.assign(job, { state: 'resolved' }),
+    ({ message }) => Object.assign(job, { state: message }),
+  )
   return Object.assign(job, { ended })
 }
 

@@ -3,23 +3,17 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { CALLER_LIMIT } from '../../../../src/links/frames/caller-limits.ts'
 import type { JobOptions } from '../../../../src/links/sending/sender.ts'
+import { jobQueueOf } from '../jobs.ts'
 import { MiB } from '../scene.ts'
 import { Script } from '../scripted.ts'
 
 /** `b` subscribes to `t` and `u`, and has no free place until the test grants one. */
 function scene() {
   const script = new Script()
-  const { a, b, world, run } = script
+  const { a, b, run } = script
   b.topics = ['t', 'u']
   const { sender } = a.links
-  const query = {
-    isDraining: () => false,
-    members: () => world.members,
-    drainingMembers: () => undefined,
-    explainNoWorker: () => 'none',
-  }
-  const queueOf = (topic: string, filter = '') =>
-    sender.jobs.find(topic, filter) ?? sender.jobs.create(topic, filter, query)
+  const queueOf = (topic: string, filter = '') => jobQueueOf(script, topic, filter)
   /** The payload is the filter. Until the job has failed, its error is empty. */
   const submit = async (topic: string, filter = '', options?: JobOptions) => {
     const job = { error: '' }
