@@ -42,7 +42,8 @@ test('a member with too many handshakes loses its own oldest one', async () => {
 /** One request runs in a handler with its own queue, and one of each sender waits behind it. */
 async function twoBacklogs() {
   const script = new Script()
-  const { close } = script.hold('t', { concurrency: 1, [OWN_QUEUE]: true })
+  const options = { concurrency: 1, [OWN_QUEUE]: true }
+  const { close } = script.hold('t', options)
   const links = [await script.dial('b'), await script.dial('c')]
   await links[0].send('request t #1', 'request t #2')
   await links[1].send('request t #2')

@@ -52,6 +52,21 @@ test('a timeout counts as a failure only at a worker, and before the first part 
   assert.equal(failuresInRow(), 1)
 })
 
+for (const [waitMs, failures] of [
+  [990, 1],
+  [1_010, 0],
+])
+  test(`a job that has waited ${waitMs} of its 2,000 ms ${failures > 0 ? 'counts' : 'does not count'} against its worker`, async () => {
+    const { play, link, run, failuresInRow } = await scene()
+    await play(['failure busy #last'], { timeout: 2_000 })
+    await run(waitMs)
+    await link.confirm()
+    await link.send('places t #1')
+    assert.equal(link.count('request'), 2)
+    await run(2_010 - waitMs)
+    assert.equal(failuresInRow(), failures)
+  })
+
 test('a job whose link breaks is no failure of its worker', async () => {
   const { play, link, run, sender } = await scene()
   await play([THREW])
