@@ -8,10 +8,11 @@
  */
 // The default import, since webpack replaces an imported `createRequire` by `undefined`.
 import nodeModule from 'node:module'
+import { isDeepStrictEqual } from 'node:util'
 import type { Piscina } from 'piscina'
 import { type HandlerThreads, ITERABLE } from '../../src/cluster/environment.ts'
 import type { HandledEvent, HandledMessage } from '../../src/cluster/event-types.ts'
-import { HandlersUnavailable, HandlerTimeout, InvalidArgument } from '../../src/errors/errors.ts'
+import { HandlersUnavailable, HandlerTimeout } from '../../src/errors/errors.ts'
 import { clearTimeout, setTimeout } from '../../src/system/timers.ts'
 import type { HandlerTask } from '../handler-stream-check.ts'
 import { streamCheckFile } from '../start-thread.ts'
@@ -22,7 +23,8 @@ const IDLE_TIMEOUT_MS = 10_000
 const MAX_CODE_MIB = 128
 
 const EMPTY_ERROR =
-  'handle: the thread has reported an error without a message, as it does for a result that cannot be cloned. ' +
+  'handle: the thread has reported an error without a message. Either the handler has thrown a DOMException, ' +
+  'such as a timeout of fetch(), or its result cannot be cloned. ' +
   'A handler in a thread can only return data. To return a stream, use subscribe()'
 
 interface PiscinaModule {
@@ -97,14 +99,17 @@ async function runWithin(
     return await pool.run(task, { ...target, signal: overdue.signal })
   } catch (error) {
     if (overdue.signal.aborted) throw new HandlerTimeout(timeout)
-    throw isCloneError(error) ? new InvalidArgument(EMPTY_ERROR) : error
+    throw isEmptyDomException(error) ? new Error(EMPTY_ERROR) : error
   } finally {
     clearTimeout(timer)
   }
 }
 
-/** The `DataCloneError` of a thread arrives as `{}` in Node.js 20, and as an `Error` without a message in 24. */
-function isCloneError(error: unknown): boolean {
-  if (typeof error !== 'object' || error === null || Object.keys(error).length > 0) return false
-  return !('stack' in error) || String(error.stack).startsWith('DataCloneError')
+/**
+ * Any `DOMException` of a thread arrives as `{}` in Node.js 20 and 22.12. In later versions, only the
+ * `DataCloneError` of a result loses its message.
+ */
+function isEmptyDomException(error: unknown): boolean {
+  if (error instanceof Error) return error.message === '' && String(error.stack).startsWith('DataCloneError')
+  return isDeepStrictEqual(error, {})
 }

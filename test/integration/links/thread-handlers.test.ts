@@ -124,7 +124,7 @@ test('takes jobs, and says that it cannot stream', async (t) => {
   )
   assert.equal((await (await call(4)).next()).value.text(), 'data')
   assert.deepEqual((await (await call(6)).next()).value.json(), { _readableState: 1 })
-  for (const kind of [7, 9, 10]) await assert.rejects(call(kind), /the handler threw(?!.*subscribe)/)
+  for (const kind of [7, 9, 10, 13]) await assert.rejects(call(kind), /the handler threw(?!.*subscribe)/)
 })
 
 test('explains a response that cannot leave its thread, also without stream: true', async (t) => {
@@ -132,6 +132,21 @@ test('explains a response that cannot leave its thread, also without stream: tru
   two.handle('message', 'stream', { module, export: 'stream' })
   for (const kind of [0, 8])
     await assert.rejects(one.request('two', 'stream', Uint8Array.of(kind), PATIENT), /can only return data/)
+})
+
+test('passes on a DOMException that a handler throws, or names it as a possible cause', async (t) => {
+  const [one, two] = await localPair(t)
+  two.handle('message', 'stream', { module, export: 'stream' })
+  // Node.js 20 delivers each DOMException of a thread as an empty object.
+  for (const [kind, message] of [
+    [11, /the query took too long|has thrown a DOMException/],
+    [12, /generate.* could not be cloned|has thrown a DOMException/s],
+  ] as const)
+    await assert.rejects(one.request('two', 'stream', Uint8Array.of(kind), PATIENT), (error: Error) => {
+      assert.match(error.message, message)
+      assert.notEqual(Object(error.cause).code, 'ERR_INVALID_ARGUMENT')
+      return true
+    })
 })
 
 const COUNTER =

@@ -38,6 +38,10 @@ export function stream({ payload }: HandledMessage): unknown {
   if (payload[0] === 9) throw { status: 404 }
   // A refused connection to a host with two addresses has such an error.
   if (payload[0] === 10) throw new AggregateError([])
+  if (payload[0] === 11)
+    AbortSignal.abort(new DOMException('the query took too long', 'TimeoutError')).throwIfAborted()
+  if (payload[0] === 12) structuredClone(generate)
+  if (payload[0] === 13) throw 'text'
   return [
     generate(),
     Readable.from(['x']),
