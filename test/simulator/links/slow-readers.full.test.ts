@@ -142,3 +142,23 @@ test('a batch that is opened before it is read is served beside 100 slow downloa
     assert.equal((await sim.settled(readAll(parts))).length, 6)
   assert.deepEqual(new Set(await sim.settled(downloads)), new Set([16]))
 })
+
+// The buffers of a socket take the first megabytes of a download at once, so its reader looks fast.
+for (const [pace, readParts] of Object.entries({ slow: 1, fast: 24 }))
+  test(`a batch that is opened before it is read is served beside 100 ${pace} readers that have paused`, async (t) => {
+    const { sim, a, b, c } = await scene(t, GATEWAY)
+    serve(b)
+    serve(c, 4)
+    const blocks = (count: number) => times(count, () => 65_536)
+    const paused = []
+    for (let i = 0; i < 100; i++) {
+      const parts = await sim.settled(a.request('n2', 'file', blocks(readParts + 12), PATIENT))
+      for (let read = 0; read < readParts; read++) await sim.settled(parts.next())
+      paused.push(parts)
+    }
+    await sim.advance('15s')
+    const open = () => a.requestAny('file', blocks(2), { name: 'n3', stream: true, timeout: 4_000 })
+    for (const parts of await sim.settled(Promise.all(times(20, open))))
+      assert.equal((await sim.settled(readAll(parts))).length, 2)
+    for (const parts of paused) assert.equal((await sim.settled(readAll(parts))).length, 12)
+  })
