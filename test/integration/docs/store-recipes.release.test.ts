@@ -1,6 +1,6 @@
 /** The programs of the guides that use Consul, etcd or PostgreSQL, with real servers. */
 import assert from 'node:assert/strict'
-import { writeFileSync } from 'node:fs'
+import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import { eventually } from '../../support/eventually.ts'
@@ -22,7 +22,8 @@ const recipes = pages.flatMap(blocksOf).filter(({ info }) => info === 'js recipe
 function start(t: Scope, file: string, args: readonly string[], env: Record<string, string> = {}): Running {
   const block = recipes.find(({ code }) => code.startsWith(`// ${file}\n`)) ?? assert.fail(file)
   const path = join(folder, file)
-  writeFileSync(path, block.code)
+  // A second write would empty the file while the process of a concurrent test loads it.
+  if (!existsSync(path)) writeFileSync(path, block.code)
   const program = new Running({ path }, args, { env })
   t.after(() => program.kill())
   return program

@@ -28,6 +28,12 @@ const CURRENT_FIXTURES = [
   'support/simulated/convergence.js',
 ]
 
+/**
+ * The released form of these tests has a race of its own, so their mended form runs the release's examples.
+ * Empty the list when the baseline changes.
+ */
+const MENDED_TESTS = ['integration/docs/store-recipes.release.test.js']
+
 /** These change the tests' extent or their peers, but not what the tests expect. */
 const SETTINGS = ['support/released.js', 'support/scale.js']
 
@@ -100,7 +106,8 @@ function copyRelease(): string {
   for (const path of FROM_THIS_BUILD) cpSync(join(checkout, path), join(root, path), { recursive: true })
   for (const path of ['node_modules', '.git']) symlinkSync(join(checkout, path), join(root, path))
   const [current, copied] = [checkout, root].map((folder) => join(folder, 'dist', 'test'))
-  for (const path of CURRENT_FIXTURES) cpSync(join(current, path), join(copied, path), { recursive: true })
+  for (const path of [...CURRENT_FIXTURES, ...MENDED_TESTS])
+    cpSync(join(current, path), join(copied, path), { recursive: true })
   // They may import fixtures that the release does not have.
   cpSync(join(current, 'support'), join(copied, 'support'), { recursive: true, force: false })
   return join(root, 'dist')
