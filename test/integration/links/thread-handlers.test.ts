@@ -138,12 +138,13 @@ test('passes on a DOMException that a handler throws, or names it as a possible 
   const [one, two] = await localPair(t)
   two.handle('message', 'stream', { module, export: 'stream' })
   // Node.js 20 delivers each DOMException of a thread as an empty object.
+  const losesMessage = structuredClone(new DOMException('text')).message === undefined
   for (const [kind, message] of [
-    [11, /the query took too long|has thrown a DOMException/],
-    [12, /generate.* could not be cloned|has thrown a DOMException/s],
+    [11, /the query took too long/],
+    [12, /generate.* could not be cloned/s],
   ] as const)
     await assert.rejects(one.request('two', 'stream', Uint8Array.of(kind), PATIENT), (error: Error) => {
-      assert.match(error.message, message)
+      assert.match(error.message, losesMessage ? /has thrown a DOMException/ : message)
       assert.notEqual(Object(error.cause).code, 'ERR_INVALID_ARGUMENT')
       return true
     })

@@ -108,3 +108,12 @@ test('escapes JSON and quoted strings as Go does', () => {
   assert.equal(goJson({ a: '<&>\u2028' }), '{\n  "a": "\\u003c\\u0026\\u003e\\u2028"\n}')
   assert.equal(goQuoted('a"\\\n\u0001ü'), '"a\\"\\\\\\n\\x01ü"')
 })
+
+test('only an empty argument may not end the flags, and only before a known flag', () => {
+  assert.throws(
+    () => parseFlags(SPECS, ['', '-detailed']),
+    /an empty argument ends the flags before -detailed/,
+  )
+  assert.deepEqual(parseFlags(SPECS, ['', '-1']).args, ['', '-1'])
+  assert.deepEqual(parseFlags(SPECS, ['deploy', '-detailed']).args, ['deploy', '-detailed'])
+})
