@@ -28,6 +28,8 @@ const CALLERS = ['n3', 'n4', 'n5']
 const ALL_PLACES = WORKERS.length * PLACES
 /** Longer than the greatest delay between two attempts to open a link. */
 const RECOVERY_MS = 7_000
+/** A worker that has failed misses at most 16 turns, and a turn is one job for each worker. */
+const RECOVERY_JOBS = (16 + 1) * WORKERS.length
 /** Many round trips, but far less than a job. */
 const MAX_IDLE_MS = 200
 
@@ -139,7 +141,7 @@ class Run {
       if (!CALLERS.includes(name)) continue
       // These show the caller that the failing workers have recovered.
       await this.sim.settled(
-        Promise.all(Array.from({ length: 5 * ALL_PLACES }, () => caller.submit({ writeMs: 100 }))),
+        Promise.all(Array.from({ length: RECOVERY_JOBS }, () => caller.submit({ writeMs: 100 }))),
       )
       for (let i = 0; i <= ALL_PLACES; i++) void caller.submit({ writeMs: PATIENCE_MS, ending: 'abort' })
       await this.sim.advance('1s')
