@@ -18,11 +18,6 @@ const QUICK_SECTION_SECONDS = 30
 /** Saturated cores need longer than the limits of the section. */
 const SIZE_LIMIT_MS = 120_000
 
-/** Earlier releases named two systems `links` and `release`. */
-function currentSystemName(name: string): string {
-  return name.replace(/^links/, 'Folkmoot').replace(/^release/, 'previous')
-}
-
 function helpLine({ name, about, minutes, uses = [], needs = [], overview }: Section): string {
   const peers = [...needs, ...uses.map((one) => `[${one}]`)].join(' ')
   const duration = `${Math.ceil(minutes)} min`.padStart(6)
@@ -98,7 +93,7 @@ export function readPlan(): Plan {
       withRelease: flags.release,
       twice: flags.twice,
       rows: flags.rows?.split(','),
-      systems: flags.systems?.split(',').map(currentSystemName),
+      systems: flags.systems?.split(','),
       tries: numberOf('tries'),
       members: flags.members?.split(',').map((size) => wholeNumber('members', size, MIN_MEMBERS)),
       joinsPerSecond: numberOf('rate'),

@@ -22,7 +22,7 @@ export const REQUIREMENTS = {
   root: { isMet: hasFirewall, remedy: 'install nftables and run as root, to cut the network' },
   git: {
     isMet: () => MISSING_COMMITS.length === 0,
-    remedy: 'use a clone with the whole history, to build earlier releases',
+    remedy: 'use a clone with the whole history, to build the previous release',
   },
 }
 export type Requirement = keyof typeof REQUIREMENTS

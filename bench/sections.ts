@@ -15,8 +15,6 @@ export interface Section {
   uses?: readonly Requirement[]
   /** Without these it is skipped. */
   needs?: readonly Requirement[]
-  /** The names of earlier releases, and of the removed sections that it is closest to. */
-  aliases?: readonly string[]
   /** The part of it that a run without `--only` measures. */
   overview?: { minutes: number; settings: Partial<Settings> }
   load(): Promise<{ run(context: Context): Promise<SectionResult> }>
@@ -28,7 +26,6 @@ export const SECTIONS: readonly Section[] = [
     about: 'events, queries and crashes among 30 processes',
     minutes: 15,
     uses: ['serf'],
-    aliases: ['news'],
     overview: { minutes: 4, settings: { rows: ['event', 'query', 'tags', 'crash'], tries: 5 } },
     load: () => import('./sections/propagation.ts'),
   },
@@ -37,7 +34,6 @@ export const SECTIONS: readonly Section[] = [
     about: '300 live members join, crash and heal a partition, and 200 are replaced',
     minutes: 13,
     uses: ['Go', 'namespaces', 'root'],
-    aliases: ['mass-join'],
     overview: {
       minutes: 2.5,
       settings: { members: [100], rows: ['join', 'burst', 'heal'], systems: ['Folkmoot', 'Serf'] },
@@ -49,7 +45,6 @@ export const SECTIONS: readonly Section[] = [
     about: '30 to 1,000 live members, and 3,000 simulated ones',
     minutes: 31,
     uses: ['Go', 'namespaces'],
-    aliases: ['largest'],
     load: () => import('./sections/sweep.ts'),
   },
   {
@@ -57,7 +52,6 @@ export const SECTIONS: readonly Section[] = [
     about: 'request() and publish() beside brokers, HTTP and TCP',
     minutes: 45,
     uses: ['Redis', 'NATS'],
-    aliases: ['subjects'],
     overview: {
       minutes: 1.5,
       settings: {
@@ -80,7 +74,6 @@ export const SECTIONS: readonly Section[] = [
     name: 'cost',
     about: 'the memory and start-up time of one member',
     minutes: 3,
-    aliases: ['starts'],
     overview: { minutes: 1, settings: { tries: 3 } },
     load: () => import('./sections/cost.ts'),
   },
@@ -96,7 +89,6 @@ export const SECTIONS: readonly Section[] = [
     about: 'user events a second among eight processes',
     minutes: 1,
     uses: ['namespaces'],
-    aliases: ['stream'],
     load: () => import('./sections/event-throughput.ts'),
   },
   {
@@ -104,7 +96,6 @@ export const SECTIONS: readonly Section[] = [
     about: 'one member receives up to 200,000 events a second',
     minutes: 2,
     uses: ['Go'],
-    aliases: ['events'],
     load: () => import('./sections/event-intake.ts'),
   },
   {
@@ -112,7 +103,6 @@ export const SECTIONS: readonly Section[] = [
     about: 'the time from a ping to its ack in a busy member',
     minutes: 2,
     uses: ['serf'],
-    aliases: ['pings'],
     load: () => import('./sections/ping-latency.ts'),
   },
   {
@@ -120,14 +110,12 @@ export const SECTIONS: readonly Section[] = [
     about: 'one member joins up to 100,000 others',
     minutes: 3,
     uses: ['Go'],
-    aliases: ['joining'],
     load: () => import('./sections/state-merge.ts'),
   },
   {
     name: 'http-latency',
     about: 'an HTTP server with and without a member',
     minutes: 4,
-    aliases: ['http'],
     load: () => import('./sections/http-latency.ts'),
   },
   {
@@ -141,14 +129,12 @@ export const SECTIONS: readonly Section[] = [
     about: '30 cold processes form a cluster, and rest',
     minutes: 2,
     uses: ['serf', 'namespaces'],
-    aliases: ['pools'],
     load: () => import('./sections/cold-cluster.ts'),
   },
   {
     name: 'shared-member',
     about: 'eight processes that share one member',
     minutes: 2,
-    aliases: ['shared'],
     load: () => import('./sections/shared-member.ts'),
   },
   {
@@ -184,7 +170,6 @@ export const SECTIONS: readonly Section[] = [
     about: 'what coincides with the slowest 1% of requests',
     minutes: 2,
     needs: ['Redis'],
-    aliases: ['tail'],
     load: () => import('./sections/tail-latency.ts'),
   },
   {
@@ -205,7 +190,6 @@ export const SECTIONS: readonly Section[] = [
     name: 'simulated',
     about: 'failures and restarts among up to 10,000; takes 6 GB',
     minutes: 20,
-    aliases: ['sizes', 'traffic', 'growth'],
     load: () => import('./sections/simulated.ts'),
   },
   {
@@ -225,7 +209,6 @@ export const SECTIONS: readonly Section[] = [
     name: 'packet-loss',
     about: 'false failures in simulated hours at 25% loss',
     minutes: 20,
-    aliases: ['accuracy'],
     load: () => import('./sections/packet-loss.ts'),
   },
   {
@@ -239,13 +222,12 @@ export const SECTIONS: readonly Section[] = [
     about: 'the simulator beside real processes',
     minutes: 20,
     needs: ['serf', 'root'],
-    aliases: ['reality'],
     load: () => import('./sections/simulator-validation.ts'),
   },
 ]
 
 export function sectionOf(name: string): Section {
-  const section = SECTIONS.find((one) => one.name === name || one.aliases?.includes(name))
+  const section = SECTIONS.find((one) => one.name === name)
   if (section === undefined) throw new Error(`no section ${name}`)
   return section
 }

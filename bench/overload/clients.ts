@@ -37,20 +37,18 @@ async function member(nodeName: string) {
   return PackedCluster.create({ nodeName, bind: `${HOST}:0` })
 }
 
-function links(hasConcurrency: boolean): Client {
-  return {
-    async serve({ run, concurrency }) {
-      const cluster = await member('responder')
-      cluster.subscribe(TOPIC, run, hasConcurrency ? { concurrency } : {})
-      return cluster.localMember().port
-    },
-    async connect(port) {
-      const cluster = await member('caller')
-      await cluster.join([`${HOST}:${port}`])
-      const options = { timeout: TIMEOUT_MS }
-      return () => cluster.request('responder', TOPIC, PAYLOAD, options).then(answered, failed)
-    },
-  }
+const links: Client = {
+  async serve({ run, concurrency }) {
+    const cluster = await member('responder')
+    cluster.subscribe(TOPIC, run, { concurrency })
+    return cluster.localMember().port
+  },
+  async connect(port) {
+    const cluster = await member('caller')
+    await cluster.join([`${HOST}:${port}`])
+    const options = { timeout: TIMEOUT_MS }
+    return () => cluster.request('responder', TOPIC, PAYLOAD, options).then(answered, failed)
+  },
 }
 
 const http: Client = {
@@ -93,9 +91,8 @@ const nats: Client = {
 }
 
 export const CLIENTS = {
-  Folkmoot: links(true),
-  previous: links(true),
-  '0.5.0': links(false),
+  Folkmoot: links,
+  previous: links,
   HTTP: http,
   NATS: nats,
 } satisfies Record<string, Client>

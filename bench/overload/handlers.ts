@@ -63,8 +63,6 @@ export const HANDLERS = {
   'uneven-limited': limited(uneven, 32),
   postgres,
   'postgres-limited': limited(postgres, POOL_SIZE),
-  'cheap-sync': { title: 'returns at once', run: () => RESPONSE },
-  'cheap-async': { title: 'returns in the next turn', run: () => nextTurn(RESPONSE) },
 } satisfies Record<string, Handler>
 
 export type HandlerName = keyof typeof HANDLERS

@@ -2,7 +2,7 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { isBroker, startBroker } from '../../test/support/processes/brokers.ts'
 import { Calls, kill, killAtExit } from '../../test/support/processes/child-process.ts'
-import { cpuOf, memoryOf } from '../../test/support/processes/process-cost.ts'
+import { memoryOf } from '../../test/support/processes/process-cost.ts'
 import { PREVIOUS_RELEASE, releasedLibrary } from '../../test/support/released.ts'
 import { PostgresServer } from '../../test/support/servers/postgres-server.ts'
 import type { SystemName } from './clients.ts'
@@ -14,8 +14,6 @@ export interface Pair {
   readonly caller: Calls<OverloadFunctions>
   readonly healthPort: number
   readonly pagePort: number
-  /** Of all processes so far. */
-  cpuMicroseconds(): number
   responderPeakBytes(): number
 }
 
@@ -26,7 +24,6 @@ export async function withPair<Value>(
   use: (pair: Pair) => Promise<Value>,
 ): Promise<Value> {
   const env = { ...process.env }
-  if (system === '0.5.0') env.FOLKMOOT_LIBRARY = releasedLibrary('0.5.0')
   if (system === 'previous') env.FOLKMOOT_LIBRARY = releasedLibrary(PREVIOUS_RELEASE)
   const start = () => fork(new URL('./program.js', import.meta.url), { env, serialization: 'advanced' })
   const children: ChildProcess[] = [start(), start()]
@@ -53,7 +50,6 @@ export async function withPair<Value>(
       caller,
       healthPort,
       pagePort,
-      cpuMicroseconds: () => children.reduce((sum, { pid = 0 }) => sum + cpuOf(pid), 0),
       responderPeakBytes: () => memoryOf(children[0].pid ?? 0).peak,
     })
   } finally {

@@ -26,13 +26,6 @@ const PAIRS: readonly (readonly [SystemName, SystemName])[] = [
   ['Folkmoot+keys', 'previous+keys'],
 ]
 
-/** The names of earlier releases. */
-const ROW_ALIASES = new Map([
-  ['one', 'sequential'],
-  ['far', 'high-latency'],
-  ['slow', 'low-bandwidth'],
-])
-
 function tableOf(title: string, samples: Samples): Table {
   const cpuOf = (own: readonly Sample[]) => valuesOf(own, 'cpuMicroseconds')
   const rows = [...samples].map(([system, own]) => ({
@@ -91,9 +84,8 @@ export async function run({
   systems,
   log,
   keep,
-  ...context
+  rows,
 }: Context): Promise<SectionResult> {
-  const rows = context.rows?.map((name) => ROW_ALIASES.get(name) ?? name)
   checkNames('--rows', rows, WORKLOADS)
   checkNames('--systems', systems, CLIENTS)
   const rounds = tries ?? (size === 'quick' ? 1 : 9)

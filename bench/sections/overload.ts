@@ -1,19 +1,18 @@
-/** A responder at up to ten times its capacity, beside 0.5.0, plain HTTP and NATS. */
+/** A responder at up to ten times its capacity, beside plain HTTP and NATS. */
 import { brokerVersion, isBroker } from '../../test/support/processes/brokers.ts'
 import type { Context, Plot, SectionResult, Table } from '../../test/support/report/report.ts'
-import { formatNumber, median, medianWithin } from '../../test/support/report/statistics.ts'
+import { formatNumber } from '../../test/support/report/statistics.ts'
 import { HAS_POSTGRES } from '../../test/support/servers/postgres-server.ts'
 import { checkNames } from '../../test/support/usage.ts'
 import { CLIENTS, HTTP_CONNECTIONS, type SystemName, TIMEOUT_MS } from '../overload/clients.ts'
-import { type Cost, measureCost } from '../overload/cost.ts'
 import { measureGoodput, PLANS, type Trial } from '../overload/goodput.ts'
 import { HANDLERS, type HandlerName, needsPostgres } from '../overload/handlers.ts'
 import { PAGE_MS } from '../overload/pages.ts'
 import { entrantsOf } from '../schedule.ts'
 
-const SYSTEMS: readonly SystemName[] = ['Folkmoot', 'previous', '0.5.0', 'HTTP', 'NATS']
+const SYSTEMS: readonly SystemName[] = ['Folkmoot', 'previous', 'HTTP', 'NATS']
 /** Rows with `pageClients` have a table for each number of HTTP clients, and fewer loads. */
-const COSTLY: Record<string, { handler: HandlerName; pageClients?: readonly number[] }> = {
+const ROWS: Record<string, { handler: HandlerName; pageClients?: readonly number[] }> = {
   compute: { handler: 'compute' },
   await: { handler: 'await' },
   pool: { handler: 'pool' },
@@ -25,7 +24,6 @@ const COSTLY: Record<string, { handler: HandlerName; pageClients?: readonly numb
   'await-http': { handler: 'await', pageClients: [4, 40] },
 }
 const LOADS_BESIDE_PAGES = [0.25, 2, 10]
-const CHEAP: readonly HandlerName[] = ['cheap-sync', 'cheap-async']
 
 /** An empty cell if there was nothing to time. */
 const timeCell = (ms: number) => (Number.isNaN(ms) ? '' : ms)
@@ -64,26 +62,9 @@ function goodputPlot(name: string, subject: string, trials: readonly Trial[]): P
   }
 }
 
-const cpuRatio = (ours: number[], theirs: number[]) => medianWithin(ours.map((value, i) => value / theirs[i]))
-
-function costTable(costs: readonly Cost[]): Table {
-  return {
-    title: 'CPU time below the capacity',
-    rows: costs.map((cost) => ({
-      workload: `${cost.handler}, ${cost.load}`,
-      'Folkmoot, µs': median(cost.ours),
-      '0.5.0, µs': median(cost.theirs),
-      ratio: cpuRatio(cost.ours, cost.theirs),
-      ...(cost.again.length > 0 && { 'ratio, Folkmoot again': cpuRatio(cost.again, cost.theirs) }),
-      refusals: cost.refusals,
-    })),
-    note: `For a request, in both processes. The ratio is the median of ${costs[0].ours.length} paired rounds, with its 95% confidence interval.`,
-  }
-}
-
 export async function run(context: Context): Promise<SectionResult> {
   const { size, rows, systems, withRelease, twice, log, keep } = context
-  checkNames('--rows', rows, { ...HANDLERS, ...COSTLY })
+  checkNames('--rows', rows, ROWS)
   checkNames('--systems', systems, CLIENTS)
   const isChosen = (row: string) => rows?.includes(row) ?? true
   const names = SYSTEMS.filter(
@@ -100,7 +81,7 @@ export async function run(context: Context): Promise<SectionResult> {
     plots: [],
     summary,
   }
-  for (const [row, { handler, pageClients = [0] }] of Object.entries(COSTLY)) {
+  for (const [row, { handler, pageClients = [0] }] of Object.entries(ROWS)) {
     if (needsPostgres(handler) && !HAS_POSTGRES) continue
     for (const clients of isChosen(row) ? pageClients : []) {
       const pages = clients === 0 ? '' : `, beside ${clients} HTTP clients`
@@ -122,11 +103,5 @@ export async function run(context: Context): Promise<SectionResult> {
       keep?.(result)
     }
   }
-  const costs: Cost[] = []
-  for (const handler of CHEAP.filter(isChosen)) {
-    log(handler)
-    costs.push(...(await measureCost(handler, context)))
-  }
-  if (costs.length > 0) result.tables.push(costTable(costs))
   return result
 }

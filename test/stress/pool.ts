@@ -24,8 +24,6 @@ import { type Failure, type Recovery, RunRecord } from './record.ts'
 export interface Scenario {
   /** One word, for the command line. */
   name: string
-  /** The names of scenarios that were merged into this one. */
-  aliases?: readonly string[]
   title: string
   about: string
   /** How many processes with members it has. */

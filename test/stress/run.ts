@@ -103,12 +103,11 @@ function skippedBeside(played: readonly ScenarioResult[]): string[] {
 }
 
 function list(): void {
-  for (const { name, aliases, title, about, needsFirewall, duration } of SCENARIOS) {
+  for (const { name, title, about, needsFirewall, duration } of SCENARIOS) {
     const facts = [
       `${duration / 1000} s`,
       needsFirewall && 'needs root',
       DEFAULT_SCENARIOS.includes(name) && 'default',
-      aliases && `also named ${aliases.join(', ')}`,
     ]
     const lines = about.match(/\S.{0,95}(?=\s|$)/g) ?? []
     const heading = `${name.padEnd(10)}  ${title} (${facts.filter(Boolean).join(', ')})`

@@ -9,7 +9,7 @@ import { page } from '../support/report/html.ts'
 import { growthOf } from '../support/report/statistics.ts'
 import { type MemorySeries, RunRecord } from './record.ts'
 import { isMet, lineOf, resultOf, rulesOf, scenarioResult, summaryOf } from './report.ts'
-import { SCENARIOS, scenarioOf } from './scenarios/index.ts'
+import { SCENARIOS } from './scenarios/index.ts'
 import {
   flatMemory,
   noError,
@@ -268,9 +268,4 @@ test('gives every scenario a name of one word', () => {
   const names = SCENARIOS.map(({ name }) => name)
   assert.equal(new Set(names).size, names.length)
   for (const name of names) assert.match(name, /^[a-z]+$/)
-})
-
-test('finds a merged scenario by its old name', () => {
-  assert.equal(scenarioOf('pushpull').name, 'storm')
-  assert.equal(scenarioOf('forged').name, 'hostile')
 })

@@ -29,7 +29,7 @@ export interface StartOrder {
   isBusy: boolean
   /** Otherwise it publishes to each member by name. Its links then load no topics, and open in another way. */
   broadcasts: boolean
-  /** Whether it also calls the owners of keys with `requestOwner()`, which builds before 1.0 lack. */
+  /** Whether it also calls the owners of keys with `requestOwner()`. */
   callsOwners: boolean
 }
 
@@ -206,7 +206,7 @@ function sendTraffic(tick: number): void {
     () => undefined,
   )
   if (tick % 2 === 0) publishNews()
-  else if (callsOwners && takesCalls && 'requestOwner' in cluster) {
+  else if (callsOwners && takesCalls) {
     const call = callOwner(`key ${(tick >> 1) % KEYS}`).finally(() => calls.delete(call))
     calls.add(call)
   }

@@ -29,7 +29,7 @@ export const messages: Scenario = {
 export const rolling: Scenario = {
   name: 'rolling',
   title: 'A rolling deploy',
-  about: `The processes of three members and a shared one drain and restart in turn, ${ROLLING_RESTARTS} times or as often as \`--steps\` says. Besides the traffic of "messages", they call the owners of keys with \`requestOwner()\`. Odd seeds use encryption. \`--package\` selects the build, and one before 1.0 makes no such calls.`,
+  about: `The processes of three members and a shared one drain and restart in turn, ${ROLLING_RESTARTS} times or as often as \`--steps\` says. Besides the traffic of "messages", they call the owners of keys with \`requestOwner()\`. Odd seeds use encryption. \`--package\` selects the build.`,
   machines: 0,
   needsFirewall: false,
   duration: 600_000,

@@ -194,7 +194,6 @@ function count(pool: StressPool, kind: string, sent: number, counted: number, al
 
 export const hostile: Scenario = {
   name: 'hostile',
-  aliases: ['forged'],
   title: 'Malformed and forged packets',
   about: `Two clusters of three members of Folkmoot and two Serf agents get ${PACKETS} bad packets a second each, and some bad streams. The one without a key gets malformed packets, and suspicions of live members. The one with a key gets forged messages, plain or encrypted with another key. Folkmoot must count what it drops, and no member may fail.`,
   machines: 10,

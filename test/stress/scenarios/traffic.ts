@@ -83,7 +83,6 @@ function isAnswered({ address }: PoolMember, state: Uint8Array): Promise<boolean
 
 export const storm: Scenario = {
   name: 'storm',
-  aliases: ['pushpull'],
   title: 'A storm of events, queries and state exchanges',
   about: `Four members of Folkmoot and four Serf agents send ${EVENTS} user events and ${QUERIES} queries a second, more than their gossip can carry. Meanwhile they are asked for their whole state ${STATES} times a second, and join each other ${JOINS} times a second. They must keep answering.`,
   machines: 8,

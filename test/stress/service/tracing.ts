@@ -31,11 +31,7 @@ export async function startTracing(
 ): Promise<() => RelaySpan[]> {
   const specifier =
     library === 'folkmoot' ? 'folkmoot/opentelemetry' : new URL('opentelemetry.js', library).href
-  const entry: typeof import('folkmoot/opentelemetry') | undefined = await import(specifier).catch(
-    () => undefined,
-  )
-  // The build of an earlier release breaks the rule `relay`, and is judged by the others.
-  if (entry === undefined) return () => []
+  const entry: typeof import('folkmoot/opentelemetry') = await import(specifier)
   const { name } = cluster.localMember()
   const relaySpans: RelaySpan[] = []
   let latest: ReadableSpan | undefined

@@ -197,12 +197,11 @@ export class JobApplication {
     const [cluster, tags] = [this.#cluster, WORKER_TAGS]
     const plain = { signal, timeout: job.ending === 'timeout' ? job.endsAfterMs : PATIENCE_MS }
     const streamed = { ...plain, stream: true } as const
-    // Earlier releases refuse the option.
-    const wait = job.maxWait === undefined ? {} : { maxWait: job.maxWait }
+    const { maxWait } = job
     switch (job.method) {
       case 'requestAny':
-        if (job.isStream) return cluster.requestAny(TOPIC, job, { ...streamed, ...wait, tags })
-        return [await cluster.requestAny(TOPIC, job, { ...plain, ...wait, tags })]
+        if (job.isStream) return cluster.requestAny(TOPIC, job, { ...streamed, maxWait, tags })
+        return [await cluster.requestAny(TOPIC, job, { ...plain, maxWait, tags })]
       case 'requestOwner':
         if (job.isStream) return cluster.requestOwner(job.id, TOPIC, job, { ...streamed, tags })
         return [await cluster.requestOwner(job.id, TOPIC, job, { ...plain, tags })]
