@@ -4,7 +4,7 @@ import { hasFirewall } from '../test/support/large/firewall.ts'
 import { hasSerfLibrary } from '../test/support/measured/serf-library-process.ts'
 import { brokerVersion } from '../test/support/processes/brokers.ts'
 import { hasOwnNetwork } from '../test/support/processes/own-network.ts'
-import { MISSING_COMMITS } from '../test/support/released.ts'
+import { HAS_RELEASED_COMMIT } from '../test/support/released.ts'
 import { serfVersion } from '../test/support/report/machine.ts'
 import { HAS_POSTGRES } from '../test/support/servers/postgres-server.ts'
 
@@ -21,7 +21,7 @@ export const REQUIREMENTS = {
   },
   root: { isMet: hasFirewall, remedy: 'install nftables and run as root, to cut the network' },
   git: {
-    isMet: () => MISSING_COMMITS.length === 0,
+    isMet: () => HAS_RELEASED_COMMIT,
     remedy: 'use a clone with the whole history, to build the previous release',
   },
 }

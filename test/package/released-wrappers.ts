@@ -1,4 +1,4 @@
-/** Wrappers and mocks of `request()` and `requestOwner()`, as written for 1.0.0. This file only has to compile. */
+/** Wrappers and mocks of `request()` and `requestOwner()`, as applications write them. This file only has to compile. */
 import type {
   Cluster,
   Reply,

@@ -39,13 +39,10 @@ function gauge(name: string, help: string, value: number): Metric {
   return { name, type: 'gauge', help, values: [{ labels: {}, value }] }
 }
 
-/**
- * Serf's agent reports this count as a gauge. The additional counter is for Prometheus, as with the
- * cluster's counts.
- */
+/** Serf's agent reports this count as a gauge. The additional counter is for Prometheus. */
 function count(name: string, help: string, value: number): Metric[] {
   return [
-    gauge(name, `Deprecated, the counter of this name that ends in total replaces it. ${help}`, value),
+    gauge(name, help, value),
     { name: `${name}.total`, type: 'counter', help, values: [{ labels: {}, value }] },
   ]
 }

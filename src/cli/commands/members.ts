@@ -29,7 +29,7 @@ export const members: Command = {
     detailed: { kind: 'bool', help: 'also show protocol versions (text only)' },
     format: FORMAT_FLAG,
     name: { kind: 'text', help: 'only members whose name matches this regular expression' },
-    role: { kind: 'text', help: 'deprecated: use -tag role=...' },
+    role: { kind: 'text', help: 'the same as -tag role=...' },
     status: { kind: 'text', help: 'only members whose status matches this regular expression' },
     tag: { kind: 'texts', help: 'only members whose tag matches: key=regexp; may be repeated' },
     watch: { kind: 'bool', help: 'show a live table until interrupted' },

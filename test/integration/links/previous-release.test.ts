@@ -1,4 +1,4 @@
-/** Links between this version and earlier ones. 0.4.0 sends no `hello`, and always lists its topics. */
+/** Links between this version and the previous release. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { eventually } from '../../support/eventually.ts'

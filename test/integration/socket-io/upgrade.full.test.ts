@@ -1,4 +1,4 @@
-/** Servers of earlier releases beside current ones, and the migration from the Redis adapter. */
+/** Servers of the previous release beside current ones, and the migration from the Redis adapter. */
 import assert from 'node:assert/strict'
 import { createServer } from 'node:http'
 import { join } from 'node:path'

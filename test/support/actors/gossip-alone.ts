@@ -33,7 +33,7 @@ import { textOf, utf8 } from '../text.ts'
 import { checkAfterTest } from './check-after-test.ts'
 
 export const VERSIONS = Uint8Array.of(1, 5, 2, 1, 5, 5)
-/** Those of a Serf agent, or of a member before 0.4. */
+/** Those of a Serf agent. */
 export const OLD_VERSIONS = Uint8Array.of(1, 5, 2, 2, 5, 5)
 const KINDS = new Map<number, string>([
   [EVENT.memberJoin, 'join'],

@@ -36,7 +36,6 @@ const WRITE_EVERY = 100
 let cluster: Cluster | undefined
 let store: ConsulNode | Etcd | Postgres | undefined
 const terms: SeenTerm[] = []
-let leading: Promise<unknown> | undefined
 
 function member(): Cluster {
   if (cluster === undefined) throw new Error('there is no member yet')
@@ -122,12 +121,7 @@ const functions = {
         if (term.signal.aborted) return
       }
     }
-    leading = store?.lead(name, work, { ttl, ...(cluster !== undefined && { cluster }) })
-  },
-
-  /** Resolves when the work has returned and the lock is released. */
-  async released(): Promise<void> {
-    await leading
+    void store?.lead(name, work, { ttl, ...(cluster !== undefined && { cluster }) })
   },
 
   terms(): readonly SeenTerm[] {

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
+import { readdirSync, readFileSync } from 'node:fs'
+import { join, sep } from 'node:path'
 import { test } from 'node:test'
 import { checkout } from '../../support/checkout.ts'
-import { readTree } from './changed-tests.ts'
 import { Inputs } from './inputs.ts'
 import { UNNAMED_INPUTS } from './unnamed-inputs.ts'
 
@@ -78,7 +79,14 @@ test("the previous release's tests depend on their list and on the fixtures, but
 })
 
 test('in this checkout, a change to one test repeats at most one file in twenty', () => {
-  const tree = readTree(checkout)
+  const files = ['test', 'bench', 'docs']
+    .flatMap((folder) =>
+      readdirSync(join(checkout, folder), { recursive: true }).map((file) => `${folder}/${file}`),
+    )
+    .filter((file) => /\.(ts|mjs|md)$/.test(file) && !file.includes('node_modules'))
+  const tree = new Map(
+    files.map((file) => [file.replaceAll(sep, '/'), readFileSync(join(checkout, file), 'utf8')]),
+  )
   assert.deepEqual(
     [...UNNAMED_INPUTS.keys()].filter((file) => !tree.has(file)),
     [],

@@ -13,7 +13,7 @@ import {
   nodeBinary,
   officialNode,
 } from '../../package/installations.ts'
-import { releasedFolder, TESTED_RELEASES } from '../../support/released.ts'
+import { releasedFolder } from '../../support/released.ts'
 import { IS_RELEASE } from '../../support/scale.ts'
 
 const isFull = process.argv[2] !== 'standard'
@@ -30,4 +30,4 @@ await Promise.all([
   IS_RELEASE && bundlers(),
   IS_RELEASE && frameworks(),
 ])
-for (const release of TESTED_RELEASES) releasedFolder(release)
+releasedFolder()

@@ -8,7 +8,6 @@ import { checkout, modulePath } from '../../support/checkout.ts'
 import { folderOf } from '../../support/local.ts'
 import { freePort } from '../../support/networks/addresses.ts'
 import { works } from '../../support/processes/namespaces.ts'
-import { PREVIOUS_RELEASE } from '../../support/released.ts'
 import { IS_CI } from '../../support/scale.ts'
 import { hasOwnNetworks, needsIsolation, networkNeedsOf } from './isolation.ts'
 
@@ -176,24 +175,21 @@ test("lets the files that need the registry take turns in the host's network", {
   )
 })
 
-test("fetches a release in the host's network before an isolated file needs it", {
+test("fetches the previous release in the host's network before an isolated file needs it", {
   skip: withoutOwnNetworks,
 }, (t) => {
   const fresh = new Checkout(t)
   fresh.write(
     'dist/test/support/released.js',
     `import { appendFileSync, readlinkSync } from 'node:fs'
-    export const PREVIOUS_RELEASE = "1.1.0"
-    export const RELEASES = { "0.8.0": '', "1.0.0": '', "1.0.1": '', "1.1.0": '' }
-    export const TESTED_RELEASES = []
-    export const releasedFolder = (name) =>
+    export const PREVIOUS_RELEASE = "1.3.0"
+    export const releasedFolder = (name = 'release') =>
       appendFileSync('journal', JSON.stringify({ name, network: readlinkSync('/proc/self/ns/net') }) + '\\n')`,
   )
-  const versions = 'import "../support/released.js"\nconst versions = ["0.8.0", "1.0.0", "9.9.9"]'
-  fresh.add('integration/one', `${versions}\n${testOf('one', 0, 'one')}`)
+  fresh.add('integration/one', `import "../support/released.js"\n${testOf('one', 0, 'one')}`)
   assert.deepEqual(
     fresh.run().visits.map(({ name, network }) => `${name} ${network === hostNetwork() ? 'host' : 'own'}`),
-    ['1.1.0 host', '1.0.0 host', 'one own'],
+    ['release host', 'one own'],
   )
 })
 
@@ -201,12 +197,11 @@ test('finds what the real files need', { skip: withoutLinux }, () => {
   const needsOf = (file: string) => networkNeedsOf(modulePath(`test/integration/${file}`))
   assert.ok(needsOf('docs/agent.test.ts').usesRegistry)
   assert.ok(needsOf('stores/etcd/lead.test.ts').downloads.includes('servers'))
-  assert.ok(needsOf('links/warm-up.test.ts').downloads.includes(PREVIOUS_RELEASE))
-  assert.ok(needsOf('gossip/networks/update.full.test.ts').downloads.includes('tested-releases'))
+  assert.ok(needsOf('links/warm-up.test.ts').downloads.includes('previous-release'))
   assert.deepEqual(needsOf('cluster/events/query.quick.test.ts'), { usesRegistry: false, downloads: [] })
 })
 
 test('isolates the integration files of the previous release too', () => {
-  assert.ok(needsIsolation('1.2.0: integration/links/direct.test.js'))
-  assert.ok(!needsIsolation('1.2.0: simulator/links/jobs.test.js'))
+  assert.ok(needsIsolation('1.3.0: integration/links/direct.test.js'))
+  assert.ok(!needsIsolation('1.3.0: simulator/links/jobs.test.js'))
 })

@@ -26,21 +26,3 @@ export function modulesOf(module: string, dist: string, seen = new Set<string>()
 export function productImportsOf(module: string, dist: string): string[] {
   return modulesOf(module, dist).filter((path) => PRODUCT.test(path))
 }
-
-/**
- * The internal modules and names that the test itself imports, and that `dist` does not have.
- * Entry points are left out: a name that is missing there must fail the test.
- */
-export function removedImportsOf(module: string, dist: string): string[] {
-  const imports = readFileSync(module, 'utf8').matchAll(/^import \{ (.*) \} from "(\.[^"]+)"/gm)
-  return [...imports].flatMap(([, names, specifier]) => {
-    const target = resolve(dirname(module), specifier)
-    const path = relative(dist, target).replaceAll(sep, '/')
-    if (!PRODUCT.test(path) || path.endsWith('/index.js')) return []
-    if (!existsSync(target)) return [path]
-    const list = /^export \{ (.*) \};$/m.exec(readFileSync(target, 'utf8'))?.[1] ?? ''
-    const exported = list.split(', ').map((name) => name.split(' as ').at(-1))
-    const imported = names.split(', ').map((name) => name.split(' as ')[0])
-    return imported.filter((name) => !exported.includes(name)).map((name) => `${name} of ${path}`)
-  })
-}

@@ -24,7 +24,6 @@ const WITHOUT_UNNAMED_INPUTS = [
   'test/package/installations.ts',
   'test/package/package.test.ts',
   'test/package/previous-release.full.test.ts',
-  'test/package/released-programs.full.test.ts',
   'test/stress/service/packed.ts',
   'test/support/checkout.ts',
   'test/support/processes/serf-agent.ts',

@@ -32,7 +32,7 @@ export function undescribedEvents(page: string): string[] {
 }
 
 export function earlierReleases(page: string): string[] {
-  return (page.match(/\b(Folkmoot|members? (of|up to)|version) 0\.\d+/g) ?? []).map(
+  return (page.match(/\b(Folkmoot|members? (of|up to)|version) \d\.\d+/g) ?? []).map(
     (words) => `"${words}" belongs in docs/reference/upgrading.md`,
   )
 }

@@ -1,4 +1,4 @@
-/** Processes of an earlier release and of this version compete for one name. */
+/** Processes of the previous release and of this version compete for one name. */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
@@ -6,7 +6,7 @@ import { pathToFileURL } from 'node:url'
 import { inspect } from 'node:util'
 import { eventually } from '../../../support/eventually.ts'
 import { wallClock } from '../../../support/processes/child-process.ts'
-import { RECENT_RELEASES, type Release, releasedFolder, withoutReleased } from '../../../support/released.ts'
+import { PREVIOUS_RELEASE, releasedFolder, withoutReleased } from '../../../support/released.ts'
 import { EtcdServer } from '../../../support/servers/etcd-server.ts'
 import { PostgresServer, sql, WITHOUT_POSTGRES } from '../../../support/servers/postgres-server.ts'
 import { type Scope, without } from '../../../support/servers/programs.ts'
@@ -18,14 +18,8 @@ const TTL_MS = { leave: 600_000, kill: 4_000 }
 const ENDINGS = ['leave', 'leave', 'kill'] as const
 
 /** Each leader is followed by one of the other version, after a leave or a kill. Returns the last token. */
-async function compete(
-  t: Scope,
-  release: Release,
-  kind: 'etcd' | 'postgres',
-  url: string,
-  onFirstTerm?: () => unknown,
-) {
-  const library = pathToFileURL(join(releasedFolder(release), 'lib')).href
+async function compete(t: Scope, kind: 'etcd' | 'postgres', url: string, onFirstTerm?: () => unknown) {
+  const library = pathToFileURL(join(releasedFolder(), 'lib')).href
   const start = async (turn: number) => {
     const member = await StoreMember.start(t)
     await member.call('start', { bind: '127.0.0.1:0', threads: 'none' })
@@ -53,8 +47,6 @@ async function compete(
     // The other process polls meanwhile.
     await writes(leader, (await writes(leader, 1)).writes + 10)
     if (ending === 'leave') await leader.call('end', 'leave')
-    // Before 0.7.0, `lead()` cannot make a member wait for its release.
-    if (ending === 'leave' && i % 2 === 0) await leader.call('released')
     const seen = await leader.call('terms')
     terms.push(...seen.map((term) => ({ ...term, endedAt: term.endedAt || wallClock() })))
     await leader.kill()
@@ -68,27 +60,29 @@ async function compete(
   return last.token
 }
 
-for (const release of RECENT_RELEASES)
-  describe(`with ${release}, one process leads at a time`, { skip: withoutReleased, concurrency: 2 }, () => {
-    test('in its table outside public, whose tokens and data stay', { skip: WITHOUT_POSTGRES }, async (t) => {
-      const url = (await PostgresServer.start(t)).url()
-      await sql(url, `CREATE SCHEMA app; ALTER ROLE postgres SET search_path = first, app, public`)
-      const ahead = 2n ** 62n
-      const token = await compete(t, release, 'postgres', url, () =>
-        sql(
-          url,
-          `CREATE SCHEMA first; UPDATE app.folkmoot_leases SET token = ${ahead}, data = data || '{"old":"1"}'`,
-        ),
-      )
-      assert.equal(token, ahead + 3n)
-      assert.deepEqual(await sql(url, 'SELECT data FROM app.folkmoot_leases'), [
-        { data: { old: '1', [LEAD_KEY]: String(token) } },
-      ])
-      const tables = await sql(url, `SELECT schemaname FROM pg_tables WHERE tablename = 'folkmoot_leases'`)
-      assert.deepEqual(tables, [{ schemaname: 'app' }])
-    })
-
-    test('in etcd', { skip: without('etcd') }, async (t) => {
-      await compete(t, release, 'etcd', (await EtcdServer.start(t)).url)
-    })
+describe(`with ${PREVIOUS_RELEASE}, one process leads at a time`, {
+  skip: withoutReleased,
+  concurrency: 2,
+}, () => {
+  test('in its table outside public, whose tokens and data stay', { skip: WITHOUT_POSTGRES }, async (t) => {
+    const url = (await PostgresServer.start(t)).url()
+    await sql(url, `CREATE SCHEMA app; ALTER ROLE postgres SET search_path = first, app, public`)
+    const ahead = 2n ** 62n
+    const token = await compete(t, 'postgres', url, () =>
+      sql(
+        url,
+        `CREATE SCHEMA first; UPDATE app.folkmoot_leases SET token = ${ahead}, data = data || '{"old":"1"}'`,
+      ),
+    )
+    assert.equal(token, ahead + 3n)
+    assert.deepEqual(await sql(url, 'SELECT data FROM app.folkmoot_leases'), [
+      { data: { old: '1', [LEAD_KEY]: String(token) } },
+    ])
+    const tables = await sql(url, `SELECT schemaname FROM pg_tables WHERE tablename = 'folkmoot_leases'`)
+    assert.deepEqual(tables, [{ schemaname: 'app' }])
   })
+
+  test('in etcd', { skip: without('etcd') }, async (t) => {
+    await compete(t, 'etcd', (await EtcdServer.start(t)).url)
+  })
+})

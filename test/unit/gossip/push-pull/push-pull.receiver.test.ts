@@ -12,7 +12,7 @@ class Address {
   /** The process that has accepted each connection. */
   readonly #owners = new Map<number, string>()
   #owner = 'peer'
-  /** Whether it keeps the connection open after its ack, as releases since 0.8 do. */
+  /** Whether it keeps the connection open after its ack, as Folkmoot does. */
   readonly #continues: boolean
 
   constructor(continues = true) {

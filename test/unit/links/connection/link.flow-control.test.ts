@@ -1,7 +1,6 @@
 /** The window of a link, the grants of a throttled topic, and the deadlines of requests. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { encodeFrame } from '../../../../src/links/frames/protocol.ts'
 import { MiB, numbers } from '../scene.ts'
 import { hello, inFragments, linked, Script, watch } from '../scripted.ts'
 
@@ -420,8 +419,7 @@ test('releases a handler that waits to publish on its own stalled topic after 4 
       concurrency: 1,
     })
   hold('v', { concurrency: 1 })
-  // Folkmoot 0.8 reports a certain cycle with this frame, which changes nothing.
-  await link.send('throttle t', 'throttle v', encodeFrame(33, 16 * 257, 't'))
+  await link.send('throttle t', 'throttle v')
   await inbound.send('message t', 'message t', 'message v', 'message v')
   for (let i = 0; i < 8; i++) {
     await run(500)
