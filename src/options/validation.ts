@@ -63,6 +63,13 @@ export function assertKnownOptions(call: string, options: unknown, known: readon
       throw new InvalidArgument(`${call}: there is no option ${name}, only ${known.join(', ')}`)
 }
 
+/** The same for an option of `Cluster.create()` that is an object. A misspelt part may hold a secret. */
+export function assertKnownParts(option: string, value: object, known: readonly string[]): void {
+  const name = Object.keys(value).find((part) => !known.includes(part))
+  if (name !== undefined)
+    throw new InvalidOption(`${option}.${name}`, '(not shown)', `omitted: there is only ${known.join(', ')}`)
+}
+
 /**
  * Checks the signal of a call, which is often its controller by mistake. Signals of polyfills and
  * of other realms are taken.
