@@ -38,13 +38,14 @@ export interface RunOptions {
   env?: Record<string, string>
   /** The name of the network namespace in which it runs. */
   namespace?: string
+  cwd?: string
 }
 
-function start(program: Program, args: readonly string[], { env, namespace }: RunOptions) {
+function start(program: Program, args: readonly string[], { env, namespace, cwd }: RunOptions) {
   // Both command lines read these variables.
   const { SERF_RPC_ADDR: _addr, SERF_RPC_AUTH: _auth, ...rest } = process.env
   const [command, ...words] = [...inNamespace(namespace), ...commandOf(program), ...args]
-  const child = spawn(command, words, { env: { ...rest, ...env }, stdio: ['ignore', 'pipe', 'pipe'] })
+  const child = spawn(command, words, { cwd, env: { ...rest, ...env }, stdio: ['ignore', 'pipe', 'pipe'] })
   killAtExit(child)
   return child
 }
