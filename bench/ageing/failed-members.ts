@@ -47,7 +47,7 @@ async function costs(cluster: Cluster, idleMs: number): Promise<Costs> {
     'publish()': await leastOf(publish, 5_000),
     'publish() with a filter': await leastOf(() => cluster.publish('news', 'hello', { ready: true }), 5_000),
     'subscribers()': await leastOf(() => cluster.subscribers('news'), 2_000),
-    'owner()': await leastOf(() => cluster.owner('key'), 5_000),
+    'owner()': await leastOf(() => cluster.owner('key', { tags: {} }), 5_000),
     'stats()': await leastOf(() => cluster.stats(), 20),
     'setTags() and publish()': await leastOf(changeTags, 2),
     'a second at rest': (await costOf(() => sleep(idleMs), 1)) / Math.max(1, idleMs / 1_000),

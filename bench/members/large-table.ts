@@ -66,7 +66,9 @@ async function measure(members: number): Promise<TableCosts> {
     joins.push(ownCpuMs() - before)
     lists.push(timeOf(() => cluster.members({ ready: true })))
   }
-  const owners = Array.from({ length: OWNER_CALLS }, (_, i) => timeOf(() => cluster.owner(`user:${i}`)))
+  const owners = Array.from({ length: OWNER_CALLS }, (_, i) =>
+    timeOf(() => cluster.owner(`user:${i}`, { tags: {} })),
+  )
   return { members, ownerMs: median(owners), readyAfterJoinMs: median(lists), joinMs: median(joins) }
 }
 

@@ -14,7 +14,7 @@ import { keyOf, validateFilter } from './members/member-selection.ts'
 import type { OwnerRequestContext } from './owner-requests.ts'
 import { traceSend } from './tracing.ts'
 
-/** The filter of `pick()`, and the options of `request()` except `key`. */
+/** A filter of the workers, and the options of `request()` except `key`. */
 export interface RequestAnyOptions extends MemberFilter, Omit<RequestOptions, 'key'> {
   /**
    * The time limit in milliseconds, including the wait for a free worker.

@@ -2,8 +2,8 @@
 import { EventEmitter } from 'node:events'
 import { InvalidArgument } from '../errors/errors.ts'
 import type { Member } from '../mail/member.ts'
-import type { MemberFilter } from './event-types.ts'
-import { MemberSelection } from './members/member-selection.ts'
+import type { MemberFilter, ServiceFilter } from './event-types.ts'
+import { assertSelectsService, MemberSelection } from './members/member-selection.ts'
 import { ownerOf, ownersOf } from './members/owner.ts'
 import { RoundRobin } from './members/round-robin.ts'
 import type { MemberSelector, WaitOptions } from './members/wait-for.ts'
@@ -76,13 +76,14 @@ export abstract class ClusterBase<
    * its own keys move. This is not a lock: for a few seconds after a change, two members can get
    * different results.
    *
+   * @throws {InvalidArgument} If the filter has no `tags`.
    * @example
-   * // Without the filter, agents and other services would own keys too.
    * const owner = cluster.owner('user:42', { tags: { role: 'web' } })
    * const isMine = owner?.name === cluster.localMember().name
    */
-  owner(key: string, filter: MemberFilter = {}): Of | undefined {
+  owner(key: string, filter: ServiceFilter): Of | undefined {
     if (typeof key !== 'string') throw new InvalidArgument('owner: the key must be a string')
+    assertSelectsService('owner', filter)
     return ownerOf(key, this.#candidates(filter))
   }
 
@@ -90,10 +91,11 @@ export abstract class ClusterBase<
    * Up to `count` members in the order in which they would own a key. The first is `owner()`. The
    * second is the owner before the first joined, and after it leaves. `Infinity` returns all.
    */
-  owners(key: string, count: number, filter: MemberFilter = {}): Of[] {
+  owners(key: string, count: number, filter: ServiceFilter): Of[] {
     if (typeof key !== 'string') throw new InvalidArgument('owners: the key must be a string')
     if (!(Number.isInteger(count) && count >= 1) && count !== Number.POSITIVE_INFINITY)
       throw new InvalidArgument('owners: the count must be a positive integer or Infinity')
+    assertSelectsService('owners', filter)
     return ownersOf(key, count, this.#candidates(filter))
   }
 
@@ -108,10 +110,12 @@ export abstract class ClusterBase<
    * The next `ready` member that matches the filter, in round-robin order, or undefined. The first
    * one is random, since many processes may pick at the same time.
    *
+   * @throws {InvalidArgument} If the filter has no `tags`.
    * @example
    * await cluster.request(cluster.pick({ tags: { role: 'worker' } }), 'thumbnail', 'cat.png')
    */
-  pick(filter: MemberFilter = {}): Of | undefined {
+  pick(filter: ServiceFilter): Of | undefined {
+    assertSelectsService('pick', filter)
     return this.#turns.next(this.members({ ready: true, ...filter }))
   }
 

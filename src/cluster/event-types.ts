@@ -105,6 +105,15 @@ export interface MemberFilter {
   ready?: boolean | undefined
 }
 
+/** Selects the members of one service, which share its keys and its work. */
+export interface ServiceFilter extends MemberFilter {
+  /**
+   * The tags of the service, as in `{ role: 'web' }`. `{}` selects all members, including agents,
+   * scripts and other services.
+   */
+  tags: Record<string, string | undefined>
+}
+
 /** The members that get a message, and what it has besides its payload. */
 export interface PublishOptions extends MemberFilter {
   /** 1 to 255 bytes. Subscriptions can select the messages of a topic by it. */

@@ -36,7 +36,7 @@ export const replies = (cluster: Cluster, options: RequestOptions): Promise<Repl
   cluster.request('a', 'add', 1, JSON.parse('{}')),
   cluster.request.bind(cluster)('a', 'add'),
   cluster.request.bind(cluster, 'a')('add'),
-  cluster.requestOwner.call(cluster, 'key', 'add'),
+  cluster.requestOwner.call(cluster, 'key', 'add', 1, { tags: {} }),
 ]
 
 export const typedMock = (answer: TypedAnswer<never>): Pick<Counter, keyof Calls> => ({

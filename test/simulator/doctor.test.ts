@@ -81,7 +81,9 @@ describe('reports nothing', () => {
       const runs: Promise<string>[] = []
       const timer = setInterval(() => {
         runs.push(complaints(observer))
-        observer.cluster.requestOwner(`${runs.length}`, 'work').catch(() => undefined)
+        observer.cluster
+          .requestOwner(`${runs.length}`, 'work', undefined, { tags: {} })
+          .catch(() => undefined)
       }, 200)
       for (const node of others) {
         await sim.advance('1s')

@@ -145,8 +145,9 @@ test('members(), owner(), owners(), pick() and the filters of subscribers()', ()
       Number.POSITIVE_INFINITY,
       candidates.map((member) => ({ ...member })),
     )
-    assert.deepEqual([list.owner(key, filter), list.owners(key, 2, filter)], [ranks[0], ranks.slice(0, 2)])
-    const picked = candidates.map(() => list.pick(filter)?.name).sort()
+    const service = { ...filter, tags: filter.tags ?? {} }
+    assert.deepEqual([list.owner(key, service), list.owners(key, 2, service)], [ranks[0], ranks.slice(0, 2)])
+    const picked = candidates.map(() => list.pick(service)?.name).sort()
     assert.deepEqual(
       picked,
       candidates.map(({ name }) => name),

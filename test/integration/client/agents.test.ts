@@ -53,12 +53,12 @@ describe('the whole API of the Serf client', { concurrency: 2, skip: withoutSerf
         const both = one.waitFor({ status: 'alive' }, 2)
         assert.deepEqual(await one.join([peer.address]), { reached: 1 })
         assert.equal(await both, one.members({ status: 'alive' }))
-        const owners = ['a', 'b', 'c', 'd', 'e', 'f'].map((key) => one.owner(key)?.name)
+        const owners = ['a', 'b', 'c', 'd', 'e', 'f'].map((key) => one.owner(key, { tags: {} })?.name)
         assert.deepEqual(
           owners,
           ['a', 'b', 'c', 'd', 'e', 'f'].map((key) => ownerOf(key, one.members())?.name),
         )
-        assert.deepEqual([one.pick()?.name, one.pick()?.name].sort(), ['one', 'two'])
+        assert.deepEqual([one.pick({ tags: {} })?.name, one.pick({ tags: {} })?.name].sort(), ['one', 'two'])
         assert.deepEqual(
           one.members().map(({ name, address, status }) => [name, address, status]),
           [

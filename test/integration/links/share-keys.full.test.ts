@@ -84,7 +84,9 @@ test('no other process serves the key of a blocked one for a new caller', async 
 test('requestOwner() sends the requests for a key to one process of its owner', async (t) => {
   const { caller, key } = await scene(t)
   const serverOf = async (ownedKey: string, options = {}) =>
-    (await caller.requestOwner(ownedKey, 'who', '', { ...PATIENT, name: 'shared', ...options })).text()
+    (
+      await caller.requestOwner(ownedKey, 'who', '', { tags: {}, ...PATIENT, name: 'shared', ...options })
+    ).text()
   for (const _ of NAMES) assert.equal(await serverOf(key), 'blocked')
   for (const name of NAMES) assert.equal(await serverOf(name, { key }), 'blocked')
 })

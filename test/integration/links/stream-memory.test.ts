@@ -28,7 +28,7 @@ test('cancels a stream that its caller has dropped, but not while a read waits',
     .request('two', 'chat', '', options)
     .then((parts) => parts.next().then(() => parts.next()))
   await one.request('two', 'chat', '', options).then(drop)
-  await one.requestOwner('key', 'chat', '', { ...options, name: 'two' }).then(drop)
+  await one.requestOwner('key', 'chat', '', { tags: {}, ...options, name: 'two' }).then(drop)
   await one.requestAny('chat', '', options).then(drop)
   await eventually('the dropped streams are cancelled', () => {
     gc()

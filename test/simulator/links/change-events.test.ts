@@ -80,7 +80,9 @@ async function play(seed: number): Promise<number[]> {
     },
   }
   const look = async (what: string) => {
-    const ranks = KEYS.map((key) => cluster.owner(key, filter)).map((one) => one && [one.name, one.tags])
+    const ranks = KEYS.map((key) => cluster.owner(key, { ...filter, tags: filter.tags ?? {} })).map(
+      (one) => one && [one.name, one.tags],
+    )
     if (isListening) await owners.see(JSON.stringify(ranks), () => sim.advance(1), what)
     const found = await sim.settled(cluster.subscribers('job', filter))
     if (isListening)

@@ -35,7 +35,7 @@ test('no call and no timer of a publisher visits its failed members', async (t) 
     for (const filter of [undefined, { tags: WEB }, { ready: true }]) {
       await sim.settled(a.publish('news', '', filter))
       assert.equal((await sim.settled(a.subscribers('news', filter))).length, 1)
-      assert.ok(a.owner('key', filter) && a.pick(filter))
+      assert.ok(a.owner('key', { tags: {}, ...filter }) && a.pick({ tags: {}, ...filter }))
     }
     online.add('room', version)
     await sim.settled(a.stats())

@@ -54,10 +54,10 @@ test('a call that is recalled after the leave is answered by the next owner', as
   const { sim, caller, worker, other, stop } = await scene(t)
   other.subscribe('wait', () => sleep(3_000))
   let key = 0
-  while (caller.owner(`${key}`)?.name !== 'n2') key += 1
+  while (caller.owner(`${key}`, { tags: {} })?.name !== 'n2') key += 1
   void outcomeOf(other.request('n2', 'wait', 9_000, { timeout: 18_000 }))
   await sim.advance('100ms')
-  const call = outcomeOf(caller.requestOwner(`${key}`, 'wait', 0, { timeout: 18_000 }))
+  const call = outcomeOf(caller.requestOwner(`${key}`, 'wait', 0, { tags: {}, timeout: 18_000 }))
   void outcomeOf(sleep(IDLE_DRAIN_MS).then(() => worker.drain()))
   await stop()
   assert.equal(await call, 'answered')
@@ -85,7 +85,7 @@ for (const timeout of [21_000, Number.POSITIVE_INFINITY])
 test('a call that was repeated is answered, whatever its timeout', async (t) => {
   const { sim, caller, worker, stop } = await scene(t)
   const call = outcomeOf(
-    caller.requestOwner('key', 'late', '', { name: 'n2', timeout: Number.POSITIVE_INFINITY }),
+    caller.requestOwner('key', 'late', '', { tags: {}, name: 'n2', timeout: Number.POSITIVE_INFINITY }),
   )
   await sim.advance('90ms')
   worker.subscribe('late', () => sleep(9_000))
@@ -96,7 +96,7 @@ test('a call that was repeated is answered, whatever its timeout', async (t) => 
 test('a call that has failed after its retries does not hold a drain', async (t) => {
   const { sim, caller, stop } = await scene(t)
   assert.equal(
-    await sim.settled(outcomeOf(caller.requestOwner('key', 'none', '', { timeout: 90 }))),
+    await sim.settled(outcomeOf(caller.requestOwner('key', 'none', '', { tags: {}, timeout: 90 }))),
     'no-subscriber',
   )
   assert.ok((await stop()) < IDLE_DRAIN_MS)
@@ -122,7 +122,7 @@ test('the warm-up of a link to a blocked member does not hold a drain', async (t
 
 test('a leave waits for a call that is being repeated', async (t) => {
   const { sim, caller, worker } = await scene(t)
-  const call = outcomeOf(caller.requestOwner('key', 'late', '', { name: 'n2' }))
+  const call = outcomeOf(caller.requestOwner('key', 'late', '', { tags: {}, name: 'n2' }))
   await sim.advance('90ms')
   worker.subscribe('late', () => sleep(2_500))
   await sim.settled(caller.leave().then(() => caller.shutdown()))

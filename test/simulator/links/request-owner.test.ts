@@ -20,7 +20,8 @@ async function scene(t: TestContext) {
   const keys = Array.from({ length: 100 }, (_, i) => `key ${i}`)
   /** It belongs to b, and after b to c. */
   const key =
-    keys.find((one) => String(a.owners(one, 2).map(({ name }) => name)) === 'n2,n3') ?? assert.fail()
+    keys.find((one) => String(a.owners(one, 2, { tags: {} }).map(({ name }) => name)) === 'n2,n3') ??
+    assert.fail()
   const attempts = async () => (await sim.settled(a.stats())).links['links.requests.sent']
   return { sim, a, b, c, key, attempts }
 }
@@ -45,7 +46,9 @@ test('selects the owner anew, and sends the arguments as they were at the call',
 test('encodes the payload once, makes five attempts, and rejects with the last error', async (t) => {
   const { sim, a, key, attempts } = await scene(t)
   let encodings = 0
-  const error = await sim.settled(failureOf(a.requestOwner(key, 'none', { toJSON: () => ++encodings })))
+  const error = await sim.settled(
+    failureOf(a.requestOwner(key, 'none', { toJSON: () => ++encodings }, { tags: {} })),
+  )
   assert.deepEqual([error.reason, error.member, error.mayHaveRun], ['no-subscriber', 'n2', false])
   assert.equal(await attempts(), 5)
   assert.equal(encodings, 1)
@@ -64,7 +67,7 @@ test('does not retry after threw, full, timeout or broken', async (t) => {
   b.subscribe('throws', () => assert.fail('refused'))
   b.subscribe('hangs', () => new Promise(() => undefined), { concurrency: 1 })
   const reasonOf = async (topic: string, timeout?: number) =>
-    (await failureOf(a.requestOwner(key, topic, '', { timeout }))).reason
+    (await failureOf(a.requestOwner(key, topic, '', { tags: {}, timeout }))).reason
   assert.equal(await sim.settled(reasonOf('throws')), 'threw')
   assert.equal(await sim.settled(reasonOf('hangs')), 'timeout')
   assert.equal(await sim.settled(reasonOf('hangs')), 'full')
@@ -83,8 +86,8 @@ test('counts a call as failed once, and only if the whole call fails', async (t)
       .map(([name, count]) => `${count} ${/=(.*)}/.exec(name)?.[1]}`)
       .sort()
   const late = [
-    a.requestOwner(key, 'late'),
-    a.requestOwner(key, 'late', '', { stream: true }),
+    a.requestOwner(key, 'late', undefined, { tags: {} }),
+    a.requestOwner(key, 'late', '', { tags: {}, stream: true }),
     a.requestOwner(key, 'late', '', { tags: { role: 'web' } }),
   ]
   await sim.advance('300ms')
@@ -96,10 +99,12 @@ test('counts a call as failed once, and only if the whole call fails', async (t)
     yield 'first'
     throw new Error('boom')
   })
-  await sim.settled(a.requestOwner(key, 'breaks', '', { stream: true }))
-  await sim.settled(failureOf(a.requestOwner(key, 'none', '', { name: 'nobody' })))
-  const error = await sim.settled(failureOf(a.requestOwner(key, 'none')))
-  await sim.settled(failureOf(a.requestOwner(key, 'late', '', { signal: AbortSignal.abort(error) })))
+  await sim.settled(a.requestOwner(key, 'breaks', '', { tags: {}, stream: true }))
+  await sim.settled(failureOf(a.requestOwner(key, 'none', '', { tags: {}, name: 'nobody' })))
+  const error = await sim.settled(failureOf(a.requestOwner(key, 'none', undefined, { tags: {} })))
+  await sim.settled(
+    failureOf(a.requestOwner(key, 'late', '', { tags: {}, signal: AbortSignal.abort(error) })),
+  )
   assert.deepEqual(await failures(), ['1 no-subscriber', '1 not-alive', '1 threw'])
 })
 
@@ -107,7 +112,7 @@ test('the timeout covers all attempts and pauses', async (t) => {
   const { sim, a, b, key, attempts } = await scene(t)
   const timed = async (topic: string, timeout: number) => {
     const startedAt = performance.now()
-    const { reason } = await failureOf(a.requestOwner(key, topic, '', { timeout }))
+    const { reason } = await failureOf(a.requestOwner(key, topic, '', { tags: {}, timeout }))
     return { reason, ms: performance.now() - startedAt }
   }
   const refused = await sim.settled(timed('none', 290))
@@ -126,24 +131,29 @@ test('the timeout covers all attempts and pauses', async (t) => {
 test('a signal and the shutdown end a pause', async (t) => {
   const { sim, a, key, attempts } = await scene(t)
   const controller = new AbortController()
-  const aborted = assert.rejects(a.requestOwner(key, 'none', '', { signal: controller.signal }), /enough/)
+  const aborted = assert.rejects(
+    a.requestOwner(key, 'none', '', { tags: {}, signal: controller.signal }),
+    /enough/,
+  )
   await sim.advance('50ms')
   controller.abort(new Error('enough'))
   await aborted
   await sim.advance('3s')
   assert.equal(await attempts(), 1)
 
-  const closed = assert.rejects(a.requestOwner(key, 'none'), { code: 'ERR_CLUSTER_CLOSED' })
+  const closed = assert.rejects(a.requestOwner(key, 'none', undefined, { tags: {} }), {
+    code: 'ERR_CLUSTER_CLOSED',
+  })
   await sim.advance('50ms')
   await sim.settled(Promise.all([a.shutdown(), closed]))
-  await assert.rejects(a.requestOwner(key, 'none'), { code: 'ERR_CLUSTER_CLOSED' })
+  await assert.rejects(a.requestOwner(key, 'none', undefined, { tags: {} }), { code: 'ERR_CLUSTER_CLOSED' })
 })
 
 test('a later attempt inherits the deadline of a signal', async (t) => {
   const { sim, a, b, c, key } = await scene(t)
   let inner: Promise<RequestFailed> | undefined
   a.subscribe('outer', ({ signal }) => {
-    inner = failureOf(a.requestOwner(key, 'inner', '', { signal, timeout: 60_000 }))
+    inner = failureOf(a.requestOwner(key, 'inner', '', { tags: {}, signal, timeout: 60_000 }))
     return inner
   })
   c.request('n1', 'outer', '', { timeout: 3_000 }).catch(() => undefined)
@@ -160,7 +170,7 @@ test('a drain waits for a call that is between two attempts', async (t) => {
   const [{ cluster }] = sim.nodes
   let call: Promise<RequestFailed> | undefined
   const until = () => {
-    call = failureOf(cluster.requestOwner('key', 'none'))
+    call = failureOf(cluster.requestOwner('key', 'none', undefined, { tags: {} }))
   }
   assert.equal((await sim.settled(cluster.drain({ until }))).how, 'done')
   await sim.settled(cluster.shutdown())
@@ -173,7 +183,7 @@ test('the warning of a drain names a call that is between two attempts', async (
   const sim = await simulate({ nodes: 1, options: { logger } })
   t.after(() => sim.end())
   const [{ cluster }] = sim.nodes
-  const until = () => void failureOf(cluster.requestOwner('key', 'cart'))
+  const until = () => void failureOf(cluster.requestOwner('key', 'cart', undefined, { tags: {} }))
   assert.equal((await sim.settled(cluster.drain({ until, deadline: 600 }))).how, 'deadline')
   assert.match(lines.join('\n'), /the requests "cart" to the owner of a key/)
 })
@@ -202,12 +212,16 @@ test('rejects invalid arguments, and sends nothing', async (t) => {
 test('typed() validates the request and the response', async (t) => {
   const { sim, a, b, key } = await scene(t)
   const api = typed(a, { topics: { double: { request: z.number(), response: z.number().max(10) } } })
-  const call = api.requestOwner(key, 'double', 4)
+  const call = api.requestOwner(key, 'double', 4, { tags: {} })
   await sim.advance('50ms')
   b.subscribe('double', (message) => 2 * message.json<number>())
   assert.deepEqual(await sim.settled(call), { from: 'n2', value: 8 })
-  await assert.rejects(api.requestOwner(key, 'double', JSON.parse('"4"')), { code: 'ERR_INVALID_PAYLOAD' })
-  await assert.rejects(sim.settled(api.requestOwner(key, 'double', 6)), { code: 'ERR_INVALID_PAYLOAD' })
+  await assert.rejects(api.requestOwner(key, 'double', JSON.parse('"4"'), { tags: {} }), {
+    code: 'ERR_INVALID_PAYLOAD',
+  })
+  await assert.rejects(sim.settled(api.requestOwner(key, 'double', 6, { tags: {} })), {
+    code: 'ERR_INVALID_PAYLOAD',
+  })
 })
 
 for (let seed = 1; seed <= (IS_RELEASE ? 50 : 2); seed++)
@@ -218,7 +232,7 @@ for (let seed = 1; seed <= (IS_RELEASE ? 50 : 2); seed++)
     let lastId = 0
     const isServing = new Set<Cluster>()
     const call = (cluster: Cluster, id = String(++lastId)) =>
-      cluster.requestOwner(`key ${id}`, 'work', id).then(
+      cluster.requestOwner(`key ${id}`, 'work', id, { tags: {} }).then(
         (reply) => results.push({ id: reply.text(), phase }),
         (error) => results.push({ id, phase, error }),
       )

@@ -101,7 +101,7 @@ for (const method of ['request', 'requestOwner', 'requestAny'] as const)
     const sizes = times(6, () => 65_536)
     const open = {
       request: () => a.request('n2', 'file', sizes, { stream: true }),
-      requestOwner: () => a.requestOwner('key', 'file', sizes, { name: 'n2', stream: true }),
+      requestOwner: () => a.requestOwner('key', 'file', sizes, { tags: {}, name: 'n2', stream: true }),
       requestAny: () => a.requestAny('file', sizes, { stream: true }),
     }[method]
     const streams = await sim.settled(Promise.all(times(80, open)), 250)

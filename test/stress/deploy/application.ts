@@ -188,9 +188,9 @@ function request(member: string, payload: Numbered, key?: string): Promise<void>
 
 async function callOwner(key: string): Promise<void> {
   const payload = { ...numbered(ECHO), isRepeatable: true }
-  const options = { headers: headersOf(payload), timeout: OWNER_CALL_TIMEOUT_MS }
+  const options = { tags: {}, headers: headersOf(payload), timeout: OWNER_CALL_TIMEOUT_MS }
   const send = () => cluster.requestOwner(key, ECHO, payload, options)
-  const hasFailed = await recordRequest(cluster.owner(key)?.name ?? '', payload, send).then(
+  const hasFailed = await recordRequest(cluster.owner(key, { tags: {} })?.name ?? '', payload, send).then(
     () => false,
     () => true,
   )

@@ -171,7 +171,7 @@ app.addHook('onRequest', (request, _, done) => tenants.run(String(request.header
 
 app.post<{ Body: Order }>('/orders', async ({ body }): Promise<OrderResult> => {
   await authorize()
-  const sentTo = body.member ?? cluster.owner(body.key)?.name ?? ''
+  const sentTo = body.member ?? cluster.owner(body.key, { tags: {} })?.name ?? ''
   const payload = JSON.stringify({ ...body, tenant: tenants.getStore() })
   try {
     const reply = await cluster.request(sentTo, 'orders', payload, { timeout: ORDER_TIMEOUT_MS })

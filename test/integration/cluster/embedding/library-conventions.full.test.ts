@@ -213,7 +213,7 @@ test('picks members that take work in turns, for each filter', async (t) => {
   await one.waitFor({ ready: true, tags: { role: 'web' } }, 3)
   await one.waitFor({ ready: true }, 4)
   const web = { tags: { role: 'web' } }
-  const picked = Array.from({ length: 6 }, () => [one.pick(web)?.name, one.pick()?.name])
+  const picked = Array.from({ length: 6 }, () => [one.pick(web)?.name, one.pick({ tags: {} })?.name])
   const count = (names: (string | undefined)[]) => new Set(names.slice(0, 3)).size
   assert.deepEqual(
     [count(picked.map(([name]) => name)), new Set(picked.map(([, name]) => name)).size],

@@ -28,7 +28,7 @@ test('says that the port of an HTTP server is not a cluster port', async (t) => 
 
 test('says that no member is ready for a request to an owner', async (t) => {
   const cluster = await tolerantMember(t, { threads: 'none', ready: false })
-  await assert.rejects(cluster.request(cluster.owner('key'), 'user'), {
+  await assert.rejects(cluster.request(cluster.owner('key', { tags: {} }), 'user'), {
     reason: 'not-alive',
     message: /no ready member.*setReady\(\)/,
   })

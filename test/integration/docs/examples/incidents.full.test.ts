@@ -42,7 +42,7 @@ test('serves all users while instances hang, and doctor names these', { skip }, 
     startInstance(t, operator, 'server', textOf('docs/examples/server.mjs'), HANG),
   ])
   const users = Array.from({ length: 30 }, (_, id) => `${id}`)
-  const owners = () => new Set(users.map((id) => operator.owner(id)?.name))
+  const owners = () => new Set(users.map((id) => operator.owner(id, { tags: {} })?.name))
   assert.equal(owners().size, 3)
   assert.deepEqual((await operator.keys.list()).keys, { [CLUSTER_KEY]: 4, [NEXT_KEY]: 3 })
 

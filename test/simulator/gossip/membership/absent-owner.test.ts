@@ -20,7 +20,7 @@ async function shop(t: TestContext, nodes: number, seed: number, options: Cluste
     })
     cluster.on('owners-changed', () => {
       for (const key of cache.keys())
-        if (cluster.owner(key)?.name !== cluster.localMember().name) cache.delete(key)
+        if (cluster.owner(key, { tags: {} })?.name !== cluster.localMember().name) cache.delete(key)
     })
     cluster.on('resync', (event) => {
       cache.clear()
@@ -32,10 +32,10 @@ async function shop(t: TestContext, nodes: number, seed: number, options: Cluste
   await sim.advance('5s')
   const [caller, owner] = sim.nodes
   let key = 'cart'
-  while (caller.cluster.owner(key)?.name !== owner.name) key += '+'
-  const isOwner = () => caller.cluster.owner(key)?.name === owner.name
+  while (caller.cluster.owner(key, { tags: {} })?.name !== owner.name) key += '+'
+  const isOwner = () => caller.cluster.owner(key, { tags: {} })?.name === owner.name
   const read = async ({ cluster } = caller) =>
-    (await sim.settled(cluster.requestOwner(key, 'get', key))).text()
+    (await sim.settled(cluster.requestOwner(key, 'get', key, { tags: {} }))).text()
   await read()
   const resyncs: Resync[] = []
   owner.cluster.on('resync', (event) => resyncs.push(event))

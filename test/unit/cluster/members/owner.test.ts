@@ -66,10 +66,12 @@ test('ranks members with equal scores by name', () => {
 test('owners() applies its filter and checks its arguments', async (t) => {
   const cluster = await Cluster.create({ nodeName: 'one', bind: '127.0.0.1:0', threads: 'none' })
   t.after(() => cluster.shutdown())
-  assert.deepEqual(cluster.owners('a', 2), [cluster.localMember()])
+  assert.deepEqual(cluster.owners('a', 2, { tags: {} }), [cluster.localMember()])
   await cluster.setTags({ draining: 'true' })
-  assert.deepEqual(cluster.owners('a', 2), [])
-  assert.deepEqual(cluster.owners('a', 2, { status: 'alive', ready: undefined }), [cluster.localMember()])
+  assert.deepEqual(cluster.owners('a', 2, { tags: {} }), [])
+  assert.deepEqual(cluster.owners('a', 2, { tags: {}, status: 'alive', ready: undefined }), [
+    cluster.localMember(),
+  ])
   for (const args of [[1, 1], ['a'], ['a', 0], ['a', 1.5], ['a', '2'], ['a', 1, { role: 'db' }]])
     assert.throws(() => Reflect.apply(cluster.owners, cluster, args), { code: 'ERR_INVALID_ARGUMENT' })
 })
@@ -90,20 +92,20 @@ test('gives the same owners on all members, and reports changes', async (t) => {
     Cluster.create({ nodeName, profile: 'local', bind: '127.0.0.1:0', threads: 'none' })
   const [one, two] = await Promise.all([create('one'), create('two')])
   t.after(() => Promise.all([one.shutdown(), two.shutdown()]))
-  assert.equal(one.owner('a')?.name, 'one')
+  assert.equal(one.owner('a', { tags: {} })?.name, 'one')
   const changes: string[] = []
   one.on('owners-changed', ({ members: ready }) => changes.push(ready.map(({ name }) => name).join()))
   await two.join([`127.0.0.1:${one.localMember().port}`])
   await eventually('both are known', () => changes.at(-1) === 'one,two')
   const some = keys.slice(0, 100)
   assert.deepEqual(
-    some.map((key) => one.owner(key)?.name),
-    some.map((key) => two.owner(key)?.name),
+    some.map((key) => one.owner(key, { tags: {} })?.name),
+    some.map((key) => two.owner(key, { tags: {} })?.name),
   )
   assert.equal(one.owner('a', { tags: { role: 'none' } }), undefined)
   await two.leave()
   await eventually('the other one is gone', () => changes.at(-1) === 'one')
-  assert.ok(some.every((key) => one.owner(key)?.name === 'one'))
+  assert.ok(some.every((key) => one.owner(key, { tags: {} })?.name === 'one'))
 })
 
 test('hashes each name once, and visits a known list only for the owner', () => {
