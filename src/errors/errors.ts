@@ -470,8 +470,13 @@ export class InvalidPayload extends FolkmootError {
   static override readonly name: string = 'InvalidPayload'
   readonly issues: readonly SchemaIssue[]
 
-  constructor(what: string, issues: readonly SchemaIssue[], reason: string) {
-    super('ERR_INVALID_PAYLOAD', printableLine(`${what} does not match its schema: ${reason}`))
+  constructor(
+    what: string,
+    issues: readonly SchemaIssue[],
+    reason: string,
+    fault = 'does not match its schema',
+  ) {
+    super('ERR_INVALID_PAYLOAD', printableLine(`${what} ${fault}: ${reason}`))
     this.issues = issues
   }
 }

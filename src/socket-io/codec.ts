@@ -5,25 +5,20 @@
 import { Packr } from 'msgpackr'
 import { InvalidArgument } from '../errors/errors.ts'
 import { MessageTooLarge } from '../errors/links.ts'
-import { PlainDecoder } from '../wire/msgpack/plain-decoder.ts'
-import { Reader } from '../wire/msgpack/reader.ts'
+import { assertWithinLimits, MAX_LEVELS, PlainDecoder } from '../wire/msgpack/plain-decoder.ts'
 import { correct, isExactKey, substitute } from './corrections.ts'
 import { ID_BYTES, isOperation, isRecord, isWireMessage, type WireMessage } from './protocol.ts'
 
 const MiB = 2 ** 20
 /** The limit of `publish()`, which would report it too late for an error response. */
 const MAX_MESSAGE_BYTES = 16 * MiB
-/** MessagePack is processed by recursion. An array or object at this depth travels as `[json]`. */
-const MAX_DEPTH = 500
+/** For the arrays and objects at the decoder's last level, each of which travels as `[json]`. */
 const MAX_JSON_LENGTH = 2 * MiB
-/** One byte can encode an object, so the memory of a decoded message is estimated and limited. */
-const MEMORY = { maxBytes: 64 * MiB, objectBytes: 64, primitiveBytes: 16 } as const
 /** A buffer up to this size is kept for the next message. */
 const MAX_SCRATCH_BYTES = MiB
 
 const packr = new Packr({ useRecords: false, encodeUndefinedAsNil: true })
-const decoder = new PlainDecoder({ mapsAsObjects: true, copyBuffers: true }, MAX_DEPTH + 1)
-const reader = new Reader()
+const decoder = new PlainDecoder({ mapsAsObjects: true, copyBuffers: true })
 let scratch = Buffer.alloc(0)
 
 /** What one message contains. */
@@ -42,7 +37,7 @@ export function encode(id: string, message: WireMessage, text = ''): Buffer {
   const textAt = ID_BYTES + packed.length
   const length = textAt + Buffer.byteLength(text)
   if (length > MAX_MESSAGE_BYTES) throw new MessageTooLarge('publish', length, MAX_MESSAGE_BYTES)
-  validateMemory(packed)
+  assertWithinLimits(packed)
   const target = length <= scratch.length ? scratch : Buffer.allocUnsafeSlow(length)
   if (length <= MAX_SCRATCH_BYTES) scratch = target
   target.write(id, 'latin1')
@@ -61,7 +56,7 @@ export function senderOf(payload: Uint8Array): string {
  */
 export function decode(payload: Uint8Array): { message: WireMessage; text: string } {
   const body = bufferOf(payload).subarray(ID_BYTES)
-  const { value, length } = decoder.decodeFirst(body, validateMemory)
+  const { value, length } = decoder.decodeFirst(body)
   const text = body.toString(undefined, length)
   let message = value
   if (isRecord(message) && typeof message.corrections === 'string')
@@ -94,23 +89,6 @@ function bufferOf({ buffer, byteOffset, byteLength }: ArrayBufferView): Buffer {
   return Buffer.from(buffer, byteOffset, byteLength)
 }
 
-function validateMemory(packed: Uint8Array): void {
-  if (packed.length * MEMORY.objectBytes <= MEMORY.maxBytes) return
-  let bytes = 0
-  reader.reset(packed)
-  while (reader.at < packed.length && bytes <= MEMORY.maxBytes) {
-    const type = packed[reader.at]
-    if (type >> 4 === 0x8 || type === 0xde || type === 0xdf) reader.map()
-    else if (type >> 4 === 0x9 || type === 0xdc || type === 0xdd) reader.array()
-    else reader.skip()
-    // Maps and arrays, binary data and dates.
-    const isObject = type >> 5 === 4 || (type >= 0xc4 && type <= 0xc9) || (type >= 0xd4 && type <= 0xd8)
-    bytes += isObject || (type >= 0xdc && type <= 0xdf) ? MEMORY.objectBytes : MEMORY.primitiveBytes
-  }
-  reader.release()
-  if (bytes > MEMORY.maxBytes) throw new InvalidArgument('the message has too many values')
-}
-
 function counted(json: string, tally: Tally): string {
   tally.jsonLength += json.length
   if (tally.jsonLength > MAX_JSON_LENGTH) throw new InvalidArgument('the message has too many nested values')
@@ -127,7 +105,7 @@ function plain(value: unknown, depth: number, tally: Tally): unknown {
   if (typeof value === 'bigint' && 'toJSON' in BigInt.prototype) return JSON.parse(JSON.stringify(value))
   if (typeof value === 'string' && !value.isWellFormed()) tally.needsCorrections = true
   if (typeof value !== 'object' || value === null) return value
-  if (depth === MAX_DEPTH) return [counted(JSON.stringify(value) ?? 'null', tally)]
+  if (depth === MAX_LEVELS) return [counted(JSON.stringify(value) ?? 'null', tally)]
   if (Array.isArray(value)) return value.map((item) => plain(item, depth + 1, tally))
   if (ArrayBuffer.isView(value)) return bufferOf(value)
   if (value instanceof ArrayBuffer) return Buffer.from(value)
@@ -148,7 +126,7 @@ function plain(value: unknown, depth: number, tally: Tally): unknown {
 function parseJson(value: Record<string, unknown>, depth: number, tally: Tally): void {
   for (const [name, inner] of Object.entries(value)) {
     if (!isRecord(inner) || Buffer.isBuffer(inner)) continue
-    if (depth + 1 < MAX_DEPTH) parseJson(inner, depth + 1, tally)
+    if (depth + 1 < MAX_LEVELS) parseJson(inner, depth + 1, tally)
     else value[name] = JSON.parse(counted(String(inner[0]), tally))
   }
 }

@@ -4,7 +4,7 @@
  * also carries bytes (Uint8Array) and dates.
  */
 import { Packr } from 'msgpackr'
-import { PlainDecoder } from '../wire/msgpack/plain-decoder.ts'
+import { assertWithinLimits, PlainDecoder } from '../wire/msgpack/plain-decoder.ts'
 import type { Codec } from './codec.ts'
 
 const packr = new Packr({
@@ -22,8 +22,12 @@ const decoder = new PlainDecoder({ mapsAsObjects: true, int64AsType: 'auto' })
 
 /** A MessagePack codec for objects, arrays, strings, numbers, booleans, null, bytes and dates. */
 export const msgpack: Codec = {
-  // A copy, since msgpackr reuses its buffer.
-  encode: (value) => new Uint8Array(packr.pack(plain(value))),
+  encode: (value) => {
+    const packed = packr.pack(plain(value))
+    assertWithinLimits(packed)
+    // A copy, since msgpackr reuses its buffer.
+    return new Uint8Array(packed)
+  },
   decode: (payload) => decoder.decode(payload),
 }
 

@@ -1,58 +1,85 @@
 /**
  * The only place where msgpackr decodes. All its input comes from other processes, and msgpackr trusts it:
  * it allocates memory for any length, and its extensions can compile code and repeat values. So each value
- * is scanned first. It must be complete, and may have no extension but the timestamp.
+ * is scanned first. It must be complete and within the limits, and may have no extension but the timestamp.
  */
 import { type Options, Unpackr } from 'msgpackr'
+import { InvalidArgument } from '../../errors/errors.ts'
 import { EMPTY } from '../../util/bytes.ts'
-import { Malformed, Scanner } from './scanner.ts'
+import { Malformed, Scanner, TOO_DEEP } from './scanner.ts'
 
+/** The levels of arrays and maps in a value. msgpackr decodes them by recursion. */
+export const MAX_LEVELS = 500
+/** One byte can encode an object, so the memory of a decoded value is estimated and limited. */
+const MAX_DECODED_BYTES = 64 * 2 ** 20
+const OBJECT_BYTES = 64
+const PRIMITIVE_BYTES = 16
+
+const TOO_MANY_LEVELS = `the value has more than ${MAX_LEVELS} levels of nesting`
+const TOO_MANY_VALUES =
+  'too many values: split the payload into parts of at most 1,000,000 objects or 4,000,000 other values'
 const UNKNOWN_EXTENSION = new Malformed('an extension that is no timestamp')
 /** The type -1, which is the only one that MessagePack itself defines. */
 const TIMESTAMP = 0xff
 
 class PlainScanner extends Scanner {
+  #decodedBytes = 0
+
+  /** The length of the value at the start of the bytes. Throws unless it may be decoded. */
+  lengthOfFirst(bytes: Uint8Array): number {
+    this.#decodedBytes = 0
+    try {
+      // The values inside the innermost array or map are one level deeper.
+      this.reset(bytes).skip(MAX_LEVELS + 1)
+      return this.at
+    } catch (error) {
+      throw error === TOO_DEEP ? new InvalidArgument(TOO_MANY_LEVELS) : error
+    } finally {
+      // The scanner would keep a large payload in memory.
+      this.reset(EMPTY)
+    }
+  }
+
   override skipOne(): number {
     const tag = this.bytes[this.at]
     const isFixed = tag >= 0xd4 && tag <= 0xd8
-    if (isFixed || (tag >= 0xc7 && tag <= 0xc9)) {
+    const isExtension = isFixed || (tag >= 0xc7 && tag <= 0xc9)
+    if (isExtension) {
       const lengthBytes = isFixed ? 0 : 2 ** (tag - 0xc7)
       if (this.bytes[this.at + 1 + lengthBytes] !== TIMESTAMP) throw UNKNOWN_EXTENSION
     }
+    const isArrayOrMap = (tag >= 0x80 && tag <= 0x9f) || (tag >= 0xdc && tag <= 0xdf)
+    const isBinary = tag >= 0xc4 && tag <= 0xc6
+    this.#decodedBytes += isArrayOrMap || isBinary || isExtension ? OBJECT_BYTES : PRIMITIVE_BYTES
+    if (this.#decodedBytes > MAX_DECODED_BYTES) throw new InvalidArgument(TOO_MANY_VALUES)
     return super.skipOne()
   }
 }
 
+const scanner = new PlainScanner()
+
+/** For a sender: throws InvalidArgument if the receivers would refuse the value that it has encoded. */
+export function assertWithinLimits(packed: Uint8Array): void {
+  // Each level takes at least one byte.
+  if (packed.length > MAX_LEVELS) scanner.lengthOfFirst(packed)
+}
+
 export class PlainDecoder {
   readonly #unpackr: Unpackr
-  readonly #scanner = new PlainScanner()
-  readonly #maxDepth: number | undefined
 
-  constructor(options: Pick<Options, 'mapsAsObjects' | 'int64AsType' | 'copyBuffers'>, maxDepth?: number) {
+  constructor(options: Pick<Options, 'mapsAsObjects' | 'int64AsType' | 'copyBuffers'>) {
     this.#unpackr = new Unpackr({ ...options, useRecords: false })
-    this.#maxDepth = maxDepth
   }
 
   /** Throws unless the bytes are exactly one plain value. */
   decode(bytes: Uint8Array): unknown {
-    this.#lengthOfFirst(bytes)
+    scanner.lengthOfFirst(bytes)
     return this.#unpackr.unpack(bytes)
   }
 
-  /** Decodes the value at the start of the bytes. `validate` gets its bytes first, and can throw. */
-  decodeFirst(bytes: Uint8Array, validate: (packed: Uint8Array) => void): { value: unknown; length: number } {
-    const packed = bytes.subarray(0, this.#lengthOfFirst(bytes))
-    validate(packed)
+  /** Decodes the value at the start of the bytes. */
+  decodeFirst(bytes: Uint8Array): { value: unknown; length: number } {
+    const packed = bytes.subarray(0, scanner.lengthOfFirst(bytes))
     return { value: this.#unpackr.unpack(packed), length: packed.length }
-  }
-
-  #lengthOfFirst(bytes: Uint8Array): number {
-    try {
-      this.#scanner.reset(bytes).skip(this.#maxDepth)
-      return this.#scanner.at
-    } finally {
-      // The scanner would keep a large payload in memory.
-      this.#scanner.reset(EMPTY)
-    }
   }
 }

@@ -26,7 +26,7 @@ export const UNFINISHED = 'bytes end too soon'
 
 export const TRUNCATED = new Malformed(UNFINISHED)
 export const WRONG_TYPE = new Malformed('another type than expected')
-const TOO_DEEP = new Malformed('values nested too deep')
+export const TOO_DEEP = new Malformed('values nested too deep')
 
 /** Deepest nesting that `skip` follows; legal messages have four levels. */
 const MAX_DEPTH = 32
