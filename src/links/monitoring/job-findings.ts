@@ -1,4 +1,5 @@
 /** Says why the jobs of a topic wait or fail. `folkmoot doctor` and the dashboard print the same findings. */
+import type { RefusalCause } from '../context.ts'
 import type { JobWait, TopicJobs } from '../sending/job-queues.ts'
 
 /** A shorter wait is normal during a burst, and while a worker restarts. */
@@ -10,7 +11,7 @@ export const HUNG_ADVICE = 'Restart the worker, and make its handler stop when m
 
 /** A job that has failed without having found a place. */
 export interface JobRefusal {
-  readonly reason: 'full' | 'no-subscriber'
+  readonly cause: RefusalCause
   /** The explanation in its error. */
   readonly detail: string
   readonly at: number
@@ -76,10 +77,12 @@ function waitFindings({ queue, refusal, hungWorkers = [] }: JobTopic, now: numbe
   ].join(', and ')
   const isLong = oldestWaitMs >= LONG_WAIT_MS
   const level = refusal === undefined ? 'warning' : 'problem'
-  if (withoutWorker !== undefined || refusal?.reason === 'no-subscriber')
+  if (withoutWorker !== undefined || refusal?.cause === 'no-worker')
     return [
       { cause: 'no worker', level: isLong ? 'problem' : level, text: `${symptoms}. ${NO_WORKER_ADVICE}` },
     ]
+  if (refusal?.cause === 'outage')
+    return [{ cause: 'no worker', level, text: `${symptoms}: ${refusal.detail}` }]
   if (hungWorkers.length > 0) {
     const text = `they keep places on ${listOf(hungWorkers)}${symptoms && `; ${symptoms}`}. ${HUNG_ADVICE}`
     return [{ cause: 'hung handlers', level, text }]

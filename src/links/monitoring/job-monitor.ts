@@ -1,7 +1,7 @@
 /** Collects what an operator sees of jobs. The state of queues and places is computed only when it is read. */
 import { BoundedMap } from '../../util/bounded-map.ts'
 import type { Gauges } from '../../util/metric-names.ts'
-import type { LinkContext } from '../context.ts'
+import type { LinkContext, RefusalCause } from '../context.ts'
 import { TICK_INTERVAL_MS } from '../frames/protocol.ts'
 import type { Receiver } from '../receiving/receiver.ts'
 import type { Sender } from '../sending/sender.ts'
@@ -53,16 +53,16 @@ export class JobMonitor {
     this.#metrics = new JobMetrics(context.counters)
   }
 
-  onRefused(topic: string, reason: JobRefusal['reason'], detail: string): void {
+  onRefused(topic: string, cause: RefusalCause, detail: string): void {
     const { environment } = this.#context
-    this.#refusals.set(topic, { reason, detail, at: environment.now() })
+    this.#refusals.set(topic, { cause, detail, at: environment.now() })
     this.#metrics.onRefused(topic)
     environment.jobsFailing(topic, detail)
   }
 
   /** A worker that has started late ends the incident. If it does not match, the next job is refused again. */
   onTopicChanged(topic: string): void {
-    if (this.#refusals.get(topic)?.reason === 'no-subscriber') this.#refusals.delete(topic)
+    if (this.#refusals.get(topic)?.cause === 'no-worker') this.#refusals.delete(topic)
   }
 
   /** A job that has a long timeout, or that its signal ends, is not refused when its topic is misspelled. */

@@ -370,3 +370,69 @@ test('a worker that starts late ends the incident, and one of another topic does
   await sim.settled(workers[0].cluster.subscribe('resize', ignore).ready)
   assert.equal(await doctor(), '')
 })
+
+describe('after an outage of all workers', () => {
+  /** The outage ends at each phase of the jobs, so that some job expires just after it. */
+  const OUTAGES_MS = [9_000, 9_020, 9_040, 9_060, 9_080]
+
+  test('names their absence, and not the workers that have returned', async (t) => {
+    const { sim, caller, workers, subscriptions, doctor, count } = await start(t, ignore, ignore)
+    const reasons = new Set<string>()
+    const reports: string[] = []
+    setInterval(() => caller.cluster.requestAny('render').catch(({ reason }) => reasons.add(reason)), 100)
+    await sim.advance('2s')
+    for (const outageMs of OUTAGES_MS) {
+      for (const subscription of subscriptions.splice(0)) subscription.close()
+      await sim.advance(outageMs)
+      for (const { cluster } of workers)
+        subscriptions.push(cluster.subscribe('render', lasting(100), { concurrency: 2 }))
+      await sim.advance('5s')
+      reports.push(await doctor())
+    }
+    assert.doesNotMatch(reports.join('\n'), /busy/)
+    assert.match(reports.join('\n'), /^problem .*no worker: a job failed .* one has become available since$/m)
+    assert.equal(count(/busy/), 0)
+    assert.deepEqual([...reasons], ['no-subscriber'])
+  })
+
+  test('names their silence', async (t) => {
+    const { sim, workers, keepSending, doctor, count } = await start(t, lasting(100), lasting(100))
+    keepSending('render', 100)
+    await sim.advance('2s')
+    for (const worker of workers) worker.block(6_000)
+    for (const pauseMs of [5_800, 5_000]) {
+      await sim.advance(pauseMs)
+      assert.match(await doctor(), /^problem topic "render": no worker: .*: no worker responded\./)
+    }
+    assert.equal(count(/busy/), 0)
+    assert.equal(count(/no worker responded/), 1)
+  })
+
+  test('names too few workers, if the outage was a small part of the wait', async (t) => {
+    const { sim, caller, workers, subscriptions, send, doctor } = await start(t, hang)
+    const subscribe = () => workers[0].cluster.subscribe('render', hang, { concurrency: 2 })
+    subscriptions[0].close()
+    for (let i = 0; i < 6; i++) send('render', { timeout: 600_000 })
+    await sim.advance('1m')
+    const subscription = subscribe()
+    await sim.advance('1s')
+    const late = assert.rejects(caller.cluster.requestAny('render', '', { timeout: 20_000 }), {
+      reason: 'full',
+    })
+    await sim.advance('12s')
+    subscription.close()
+    await sim.advance('5s')
+    subscribe()
+    await sim.settled(late)
+    assert.match(await doctor(), /^problem topic "render": all busy: .*Add workers/)
+  })
+
+  test('names too few workers, if another one still responds', async (t) => {
+    const { sim, workers, keepSending, doctor } = await start(t, lasting(1_000), lasting(1_000))
+    keepSending('render', 100)
+    await sim.advance('2s')
+    workers[0].block(8_000)
+    await sim.advance('7s')
+    assert.match(await doctor(), /^problem topic "render": all busy: /)
+  })
+})

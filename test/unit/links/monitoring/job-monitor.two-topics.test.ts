@@ -99,7 +99,7 @@ test('names only the worker whose handlers hang, and only for that topic', async
   await submit('t', 'b,c')
   await c.link.send('hung t #1', 'hung freed #1')
   assert.deepEqual(describe('t').hungWorkers, ['c'])
-  for (const topic of ['freed', 'busy']) jobMonitor.onRefused(topic, 'full', 'the cause')
+  for (const topic of ['freed', 'busy']) jobMonitor.onRefused(topic, 'busy', 'the cause')
   assert.deepEqual(causesOf('freed'), ['hung handlers'])
   assert.deepEqual(causesOf('busy'), ['all busy'])
 })
@@ -148,7 +148,7 @@ test('each of two avoided workers gets its turn, and a job at a standstill', asy
 
 test('a new subscriber of one topic does not end the incident of another', () => {
   const { jobMonitor } = scene()
-  for (const topic of ['t', 'u']) jobMonitor.onRefused(topic, 'no-subscriber', 'the cause')
+  for (const topic of ['t', 'u']) jobMonitor.onRefused(topic, 'no-worker', 'the cause')
   jobMonitor.onTopicChanged('t')
   assert.deepEqual(
     jobMonitor.summaries().map(({ topic }) => topic),
@@ -160,7 +160,7 @@ test('warns of each topic without a worker by its own wait and its own refusals'
   const warned: string[] = []
   const { jobMonitor, submit, run } = scene({ workerMissing: (topic) => void warned.push(topic) })
   for (const topic of ['refused', 'early']) await submit(topic, 'absent')
-  jobMonitor.onRefused('refused', 'no-subscriber', 'the cause')
+  jobMonitor.onRefused('refused', 'no-worker', 'the cause')
   await run(15_000)
   await submit('late', 'absent')
   await run(10_000)
