@@ -23,7 +23,7 @@ export interface JobWait {
 export interface TopicJobs extends JobWait {
   /** 0 while the jobs of any filter wait without a worker. */
   readonly usableWorkers: number
-  /** The avoided workers that fail jobs while the others succeed. Invalid jobs can make a queue avoid others too. */
+  /** The avoided workers that were reported. Invalid jobs can make a queue avoid others too. */
   readonly failingWorkers: readonly FailingWorker[]
   /** The last error, if all recent jobs of a queue have failed. */
   readonly outageError?: string | undefined

@@ -152,6 +152,7 @@ const SITUATIONS: Record<string, Situation> = {
       log: [/^caller: jobs of topic "render" .*no worker subscribes/],
       alerts: [/^jobs find no place$/, /^requests fail$/],
     },
+    allowed: { log: [/^caller: jobs of topic "render" .*no worker subscribed for much of the wait/] },
     maxMinutesToAlert: 4,
   },
   'one worker throws': { ...withFault('throws', 1), named: failingWorker(DEPENDENCY_ERROR) },

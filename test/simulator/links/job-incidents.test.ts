@@ -162,6 +162,31 @@ describe('names a failing worker', () => {
     assert.equal((await metric('workers.avoided')).render, 0)
   })
 
+  for (const index of [0, 2])
+    test(`at position ${index}, from the first minute on, while long jobs hold the others`, async (t) => {
+      const handlers = [0, 1, 2].map((i) => (i === index ? fail : lasting(120_000)))
+      const { sim, workers, send, doctor, metric, warnings } = await start(t, ...handlers)
+      const { name } = workers[index]
+      for (let job = 0; job < 60; job++) send('render', { timeout: 3_600_000 })
+      for (let minute = 0; minute < 6; minute++) {
+        await sim.advance('1m')
+        assert.match(
+          await doctor(),
+          new RegExp(`^problem .*failing worker: .* on ${name} \\(.*is down$`, 'm'),
+        )
+        assert.equal((await metric('workers.avoided')).render, 1)
+      }
+      assert.match(warnings.join('\n'), new RegExp(`^worker "${name}" keeps failing .*is down$`))
+    })
+
+  test('and another one, while long jobs hold the third', async (t) => {
+    const { sim, workers, send, doctor } = await start(t, fail, lasting(120_000), fail)
+    for (let job = 0; job < 100; job++) send('render', { timeout: 3_600_000 })
+    await sim.advance('1m')
+    const named = /failing worker: .* on (.*) \(/.exec(await doctor())?.[1].split(', ')
+    assert.deepEqual(named?.sort(), [workers[0].name, workers[2].name])
+  })
+
   test('but none if all fail', async (t) => {
     const { sim, keepSending, doctor } = await start(t, fail, fail, fail, fail)
     keepSending('render', 100)

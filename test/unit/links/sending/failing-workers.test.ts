@@ -185,6 +185,18 @@ test('twelve failures that are a tick apart are an outage, until any job succeed
   assert.equal(rule.isOutage, false)
 })
 
+test('twelve failures without a success blame an avoided worker, until another fails twice in a row', () => {
+  const { rule, warnings, fail } = scene()
+  fail(0, 11, TICK_MS)
+  assert.deepEqual(warnings, [])
+  fail(0, 1, TICK_MS)
+  assert.deepEqual(warnings, ['worker 0'])
+  fail(1)
+  assert.equal(rule.isOutage, false)
+  fail(1)
+  assert.deepEqual(warnings, ['worker 0', 'outage'])
+})
+
 test('an ordinary success or failure does not visit all workers', (t) => {
   const { workers, fail, succeed } = scene()
   fail(0, 5)
