@@ -424,7 +424,10 @@ describe('after an outage of all workers', () => {
     const { sim, workers, keepSending, doctor, count } = await start(t, lasting(100), lasting(100))
     keepSending('render', 100)
     await sim.advance('2s')
-    for (const worker of workers) worker.block(6_000)
+    for (const worker of workers) {
+      worker.block()
+      setTimeout(() => worker.unblock(), 6_000)
+    }
     for (const pauseMs of [5_800, 5_000]) {
       await sim.advance(pauseMs)
       assert.match(await doctor(), /^problem topic "render": no worker: .*: no worker responded\./)
@@ -456,7 +459,7 @@ describe('after an outage of all workers', () => {
     const { sim, workers, keepSending, doctor } = await start(t, lasting(1_000), lasting(1_000))
     keepSending('render', 100)
     await sim.advance('2s')
-    workers[0].block(8_000)
+    workers[0].block()
     await sim.advance('7s')
     assert.match(await doctor(), /^problem topic "render": all busy: /)
   })
