@@ -1,18 +1,20 @@
-/** The windows of streams: slow readers stay within the caller's budget, and others keep their speed. */
+/** The windows of streams: slow readers stay within the caller's budget, and leave room for a batch. */
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
-import type { Cluster } from 'folkmoot'
-import { readAll, scene, sleep, times } from './job-scene.ts'
+import { type TestContext, test } from 'node:test'
+import type { Cluster, ReplyStream } from 'folkmoot'
+import { never, readAll, scene, sleep, times } from './job-scene.ts'
 
 /** The budget in a container of 256 MiB. */
 const GATEWAY = { messagingMemoryLimit: 64 * 2 ** 20 }
 const PATIENT = { stream: true, timeout: 600_000 } as const
 
+const blocks = (count: number) => times(count, () => 65_536)
+
 /** The payload lists the size of each part. */
-function serve(cluster: Cluster, concurrency?: number) {
+function serve(cluster: Cluster, concurrency?: number, topic = 'file') {
   const bytes = new Uint8Array(2 ** 20)
   cluster.subscribe(
-    'file',
+    topic,
     async function* (message) {
       for (const size of message.json<number[]>()) yield bytes.subarray(0, size)
     },
@@ -48,7 +50,7 @@ for (const [name, [readers, sizes, gapMs]] of Object.entries(DOWNLOADS))
     assert.equal(await stat(a, 'memory.used.bytes'), 0)
   })
 
-test('a fast stream has the whole window beside 400 readers that have stopped', async (t) => {
+test('a fast stream has the whole window beside 16 readers that have stopped, and a part for each round trip beside 400', async (t) => {
   const { sim, a, b } = await scene(t, GATEWAY, 2)
   serve(b)
   const open = (parts: number) =>
@@ -65,11 +67,15 @@ test('a fast stream has the whole window beside 400 readers that have stopped', 
   }
   await sim.settled(readAll(open(100)))
   const aloneMs = await duration()
-  const stopped = await sim.settled(
-    Promise.all(times(400, () => open(20).then((parts) => parts.next().then(() => parts)))),
-  )
+  const stop = (count: number) =>
+    sim.settled(Promise.all(times(count, () => open(20).then((parts) => parts.next().then(() => parts)))))
+  const stopped = await stop(16)
   await sim.advance('2s')
   assert.ok((await duration()) < 1.25 * aloneMs)
+  stopped.push(...(await stop(384)))
+  await sim.advance('2s')
+  // The whole window holds eight parts.
+  assert.ok((await duration()) < 1.25 * 8 * aloneMs)
   for (const parts of stopped) assert.equal((await sim.settled(parts.next())).done, false)
 })
 
@@ -94,8 +100,12 @@ test('tokens are not delayed after a large stream of their topic', async (t) => 
   assert.equal((await sim.settled(readAll(a.request('n2', 'mixed', 'tokens', PATIENT)), 500)).length, 20)
 })
 
-for (const method of ['request', 'requestOwner', 'requestAny'] as const)
-  test(`a batch of ${method}() that is opened before it is read may use half of the budget, and does not pause`, async (t) => {
+for (const [method, pauseMs] of [
+  ['request', 1_000],
+  ['requestOwner', 1_000],
+  ['requestAny', 0],
+] as const)
+  test(`a batch of ${method}() that is opened before it is read may use half of the budget, and pauses for ${pauseMs} ms at most`, async (t) => {
     const { sim, a, b } = await scene(t, GATEWAY, 2)
     serve(b, 2)
     const sizes = times(6, () => 65_536)
@@ -104,7 +114,7 @@ for (const method of ['request', 'requestOwner', 'requestAny'] as const)
       requestOwner: () => a.requestOwner('key', 'file', sizes, { tags: {}, name: 'n2', stream: true }),
       requestAny: () => a.requestAny('file', sizes, { stream: true }),
     }[method]
-    const streams = await sim.settled(Promise.all(times(80, open)), 250)
+    const streams = await sim.settled(Promise.all(times(80, open)), pauseMs + 250)
     for (const parts of streams) assert.equal((await sim.settled(readAll(parts))).length, 6)
   })
 
@@ -127,7 +137,6 @@ test('a batch that is opened before it is read is served beside 100 slow downloa
   const { sim, a, b, c } = await scene(t, GATEWAY)
   serve(b)
   serve(c, 4)
-  const blocks = (count: number) => times(count, () => 65_536)
   const download = async (i: number) => {
     await sleep(10 * i)
     let count = 0
@@ -149,7 +158,6 @@ for (const [pace, readParts] of Object.entries({ slow: 1, fast: 24 }))
     const { sim, a, b, c } = await scene(t, GATEWAY)
     serve(b)
     serve(c, 4)
-    const blocks = (count: number) => times(count, () => 65_536)
     const paused = []
     for (let i = 0; i < 100; i++) {
       const parts = await sim.settled(a.request('n2', 'file', blocks(readParts + 12), PATIENT))
@@ -162,3 +170,68 @@ for (const [pace, readParts] of Object.entries({ slow: 1, fast: 24 }))
       assert.equal((await sim.settled(readAll(parts))).length, 2)
     for (const parts of paused) assert.equal((await sim.settled(readAll(parts))).length, 12)
   })
+
+const OPENERS = {
+  'request()': (from: Cluster, name: string, topic: string, sizes: number[], timeout: number) =>
+    from.request(name, topic, sizes, { stream: true, timeout }),
+  'requestAny()': (from: Cluster, name: string, topic: string, sizes: number[], timeout: number) =>
+    from.requestAny(topic, sizes, { name, stream: true, timeout }),
+}
+
+/** The gateway `n1` has downloads from `n2` that have paused after a part. `n3` has four places for reports. */
+async function besidePaused(t: TestContext, count: number, open = OPENERS['request()']) {
+  const { sim, a, b, c, stat } = await scene(t, GATEWAY, 4)
+  serve(b)
+  serve(c, 4, 'report')
+  const downloads: ReplyStream[] = []
+  for (let i = 0; i < count; i++) {
+    downloads.push(await sim.settled(open(a, 'n2', 'file', blocks(12), PATIENT.timeout)))
+    await sim.settled(downloads[i].next())
+  }
+  await sim.advance('2s')
+  const finishDownloads = async () => {
+    for (const download of downloads) assert.equal((await sim.settled(readAll(download))).length, 11)
+    await sim.advance(100)
+    assert.equal(await stat(a, 'memory.used.bytes'), 0)
+  }
+  return { sim, a, finishDownloads }
+}
+
+for (const [download, openDownload] of Object.entries(OPENERS))
+  for (const [batch, openReport] of Object.entries(OPENERS))
+    test(`a batch of 20 streams of ${batch} is served beside 150 paused downloads of ${download}`, async (t) => {
+      const { sim, a, finishDownloads } = await besidePaused(t, 150, openDownload)
+      const reports = await sim.settled(
+        Promise.all(times(20, () => openReport(a, 'n3', 'report', blocks(4), 15_000))),
+      )
+      for (const report of reports) assert.equal((await sim.settled(readAll(report))).length, 4)
+      await finishDownloads()
+    })
+
+test('unread jobs free their places for another gateway, beside 120 paused downloads', async (t) => {
+  const { sim, a, finishDownloads } = await besidePaused(t, 120)
+  const open = (from: Cluster, timeout: number) =>
+    OPENERS['requestAny()'](from, 'n3', 'report', blocks(4), timeout)
+  const unread = await sim.settled(Promise.all(times(4, () => open(a, 60_000))))
+  await sim.settled(Promise.all(times(8, () => readAll(open(sim.nodes[3].cluster, 3_000)))))
+  for (const report of unread) assert.equal((await sim.settled(readAll(report))).length, 4)
+  await finishDownloads()
+})
+
+test('paused downloads do not grow while calls of another topic wait, nor after the wait of their own', async (t) => {
+  const { sim, a, b, stat } = await scene(t, GATEWAY, 2)
+  serve(b)
+  const hung = b.subscribe('slow', never)
+  const late = a.request('n2', 'slow', '', { stream: true, timeout: 5_000 }).catch(() => undefined)
+  await sim.advance('2s')
+  const open = (topic: string) => Promise.all(times(50, () => a.request('n2', topic, blocks(12), PATIENT)))
+  const downloads = await sim.settled(open('file'))
+  await sim.settled(late)
+  hung.close()
+  serve(b, undefined, 'slow')
+  await sim.advance('1s')
+  downloads.push(...(await sim.settled(open('slow'))))
+  await sim.advance('5s')
+  assert.ok((await stat(a, 'memory.used.bytes')) < 17 * 2 ** 20)
+  for (const download of downloads) assert.equal((await sim.settled(readAll(download))).length, 12)
+})
