@@ -3,9 +3,9 @@ import { Cluster } from 'folkmoot'
 
 // Templates often turn a missing variable into an empty one.
 const env = Object.fromEntries(Object.entries(process.env).filter(([, value]) => value !== ''))
-const { ENVIRONMENT, CLUSTER_KEY, SEEDS, NAME, ADVERTISE } = env
+const { ENVIRONMENT, SEEDS, NAME, ADVERTISE } = env
 const { SHARE = 'web', BIND = '[::]:7946', DIRECT_PORT = '7947' } = env
-if (!ENVIRONMENT || !CLUSTER_KEY || !SEEDS) throw new Error('Set ENVIRONMENT, CLUSTER_KEY and SEEDS')
+if (!ENVIRONMENT || !SEEDS) throw new Error('Set ENVIRONMENT and SEEDS')
 
 export const cluster = await Cluster.create({
   share: SHARE,
@@ -13,7 +13,6 @@ export const cluster = await Cluster.create({
   // The host process needs the tags too, so that the member has them before a worker is ready.
   tags: { role: 'web' },
   label: `web.${ENVIRONMENT}`,
-  encryptionKeys: CLUSTER_KEY.split(','),
   seeds: SEEDS.split(','),
   bind: BIND,
   advertise: ADVERTISE,

@@ -3,7 +3,7 @@
  * That owner then crashes, another member takes its key, and it comes back. A page shows them meanwhile.
  * With `--join ADDRESS`, one member joins a cluster of yours instead, such as one of Serf agents.
  *
- *     npm start -- [--for SECONDS] [--join ADDRESS [--bind IP[:PORT]] [--name NAME]]
+ *     npm start -- [--for SECONDS] [--join ADDRESS [--bind IP[:PORT]] [--name NAME] [--trusted-network]]
  */
 import { once } from 'node:events'
 import { createServer } from 'node:http'
@@ -22,13 +22,17 @@ function readFlags() {
   /** @type {{ type: 'string' }} */
   const text = { type: 'string' }
   try {
-    const { values } = parseArgs({ options: { for: text, join: text, bind: text, name: text } })
+    const { values } = parseArgs({
+      options: { for: text, join: text, bind: text, name: text, 'trusted-network': { type: 'boolean' } },
+    })
     if (values.for === undefined || Number(values.for) > 0) return values
     console.error(`--for ${values.for}: must be a number of seconds above 0`)
   } catch (error) {
     console.error(error instanceof Error ? error.message : error)
   }
-  console.error('Usage: npm start -- [--for SECONDS] [--join ADDRESS [--bind IP[:PORT]] [--name NAME]]')
+  console.error(
+    'Usage: npm start -- [--for SECONDS] [--join ADDRESS [--bind IP[:PORT]] [--name NAME] [--trusted-network]]',
+  )
   process.exit(1)
 }
 
@@ -124,7 +128,10 @@ async function showThreeMembers() {
 
 /** @param {string} seed */
 async function joinCluster(seed) {
-  const cluster = await startMember(flags.name ?? 'newcomer', { bind: flags.bind ?? '127.0.0.1:0' })
+  const cluster = await startMember(flags.name ?? 'newcomer', {
+    bind: flags.bind ?? '127.0.0.1:0',
+    trustedNetwork: flags['trusted-network'],
+  })
   const { close } = handleSignals(cluster)
   if (flags.for !== undefined) setTimeout(close, Number(flags.for) * 1000).unref()
   await cluster.join([seed])

@@ -107,6 +107,15 @@ export function validateKeys(option: string, keys: unknown): Uint8Array[] {
   return keys.map((key, i) => validateKey(`${option}[${i}]`, key))
 }
 
+/** The environment variable with the default of `encryptionKeys`. */
+export const KEY_VARIABLE = 'FOLKMOOT_KEY'
+
+/** Checks the comma-separated keys of that variable. A template such as `$NEW,$OLD` can leave an empty entry. */
+export function validateKeyVariable(value: string): Uint8Array[] {
+  const entries = value.split(',').filter((entry) => entry.trim() !== '')
+  return validateKeys(KEY_VARIABLE, entries)
+}
+
 /** A key in base64. */
 export function toBase64(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64')

@@ -5,7 +5,7 @@ import { cpSync, mkdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
-import { CLUSTER_KEY, GUIDE, onLoopback } from '../integration/docs/examples/programs.ts'
+import { FOLKMOOT_KEY, GUIDE, onLoopback } from '../integration/docs/examples/programs.ts'
 import { startLocal } from '../integration/workers/share/local-members.ts'
 import { eventually } from '../support/eventually.ts'
 import { addressOf } from '../support/local.ts'
@@ -50,8 +50,8 @@ test('the image starts, and as process 1 ends on SIGTERM, also during its start'
   const { env, command } = await build(project, image)
   rmSync(host, { recursive: true })
 
-  const peer = await startLocal(t, { label: 'web.production', encryptionKeys: [CLUSTER_KEY] })
-  const settings = { ENVIRONMENT: 'production', CLUSTER_KEY, SEEDS: addressOf(peer), DRAIN_DELAY_MS: '0' }
+  const peer = await startLocal(t, { label: 'web.production', encryptionKeys: [FOLKMOOT_KEY] })
+  const settings = { ENVIRONMENT: 'production', FOLKMOOT_KEY, SEEDS: addressOf(peer), DRAIN_DELAY_MS: '0' }
   const stopsAfter = async (text: string, extra: Record<string, string>) => {
     const variables = { ...env, ...settings, ...(await onLoopback()).env, ...extra }
     const child = spawn('unshare', ['--pid', '--kill-child', ...command], { cwd: image, env: variables })

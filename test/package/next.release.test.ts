@@ -127,11 +127,11 @@ if (IS_RELEASE) {
       cwd: folder,
       env: { NEXT_TELEMETRY_DISABLED: '1' },
     })
-    const CLUSTER_KEY = Buffer.alloc(32, 1).toString('base64')
-    const peer = await tolerantMember(t, { nodeName: 'peer', encryptionKeys: [CLUSTER_KEY] })
+    const FOLKMOOT_KEY = Buffer.alloc(32, 1).toString('base64')
+    const peer = await tolerantMember(t, { nodeName: 'peer', encryptionKeys: [FOLKMOOT_KEY] })
     const [, variable, value] =
       /^(\w+)=(\w+) next start$/m.exec(blockUnder('Leaving on SIGTERM', 'sh')) ?? assert.fail()
-    const env = { [variable]: value, SEEDS: addressOf(peer), CLUSTER_KEY }
+    const env = { [variable]: value, SEEDS: addressOf(peer), FOLKMOOT_KEY }
     await serving(
       folder,
       [await next(), 'start', '--hostname=127.0.0.1'],

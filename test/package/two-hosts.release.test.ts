@@ -6,7 +6,7 @@ import { type TestContext, test } from 'node:test'
 import { edit, withApplication, withHandlers } from '../integration/docs/deploys/application.ts'
 import { Deploy, ENV } from '../integration/docs/deploys/deploy.ts'
 import { GREETINGS, testIpFamilies } from '../integration/docs/deploys/ip-families.ts'
-import { CLUSTER_KEY, launch, recipe } from '../integration/docs/examples/programs.ts'
+import { FOLKMOOT_KEY, launch, recipe } from '../integration/docs/examples/programs.ts'
 import { blockWith, textOf } from '../integration/docs/pages.ts'
 import { programFolder } from '../support/local.ts'
 import { inNamespace, NetworkNamespace, withoutNamespaces } from '../support/networks/virtual-network.ts'
@@ -23,8 +23,7 @@ import {
 
 const skip = withoutNamespaces || (await withoutRegistry())
 const NEXT_ENV = { NEXT_TELEMETRY_DISABLED: '1', NEXT_MANUAL_SIG_HANDLE: 'true' }
-const NETWORK =
-  "bind: '[::]:7946', seeds: process.env.SEEDS.split(','), encryptionKeys: [process.env.CLUSTER_KEY]"
+const NETWORK = "bind: '[::]:7946', seeds: process.env.SEEDS.split(',')"
 /** The guide asks for this in an application of Nitro 3 that has WebSockets. */
 const EXITING_HOOK = "nitroApp.hooks.hook('close', () => process.exit())"
 
@@ -52,7 +51,7 @@ async function testDeploy(
   await t.test(
     `a deploy of ${basename(args[0])} fails no call, and closes the pool after the jobs`,
     async (t) => {
-      const deploy = await Deploy.create(t, { encryptionKeys: [CLUSTER_KEY] })
+      const deploy = await Deploy.create(t, { encryptionKeys: [FOLKMOOT_KEY] })
       const options = { cwd, env: { ...ENV, ...env }, namespace: deploy.namespace }
       await deploy.assertStartsAndStops(() => launch(t, [process.execPath, ...args], options), {
         connect: async () => hasWebSocket && deploy.openWebSocket('http://127.0.0.1:3000'),

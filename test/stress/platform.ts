@@ -21,7 +21,7 @@ const PROBE_INTERVAL_MS = 500
 const REQUEST_INTERVAL_MS = 25
 const REQUEST_TIMEOUT_MS = 10_000
 /** Both environments have this key, so only the label separates them. */
-const CLUSTER_KEY = Buffer.alloc(32, 1).toString('base64')
+const FOLKMOOT_KEY = Buffer.alloc(32, 1).toString('base64')
 
 export class Pod {
   readonly name: string
@@ -105,7 +105,7 @@ export class Platform {
     const script = `hostname ${name} && mount --bind resolv.conf /etc/resolv.conf && exec "$0" server.mjs`
     const isolated = ['unshare', '--uts', '--mount', 'sh', '-c', script, process.execPath]
     const [command, ...args] = [...inNamespace(machine.namespace), ...isolated]
-    const variables = { ENVIRONMENT: environment, CLUSTER_KEY, SEEDS: `${environment}.test`, ADVERTISE: ip }
+    const variables = { ENVIRONMENT: environment, FOLKMOOT_KEY, SEEDS: `${environment}.test`, ADVERTISE: ip }
     const child = spawn(command, args, { cwd: this.#folder, env: { PATH: process.env.PATH, ...variables } })
     const pod = new Pod(name, machine, ip, child)
     this.#pods.push(pod)

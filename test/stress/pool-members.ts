@@ -406,6 +406,7 @@ export class AgentMember implements PoolMember {
       `-bind=${this.address}`,
       `-rpc-addr=${this.rpc}`,
       `-profile=${profile}`,
+      ...(this.kind === 'serf' ? [] : ['-trusted-network']),
       ...(snapshot === undefined ? [] : [`-snapshot=${snapshot}`]),
       ...(keyringFile === undefined ? [] : [`-keyring-file=${keyringFile}`]),
       ...(config === undefined ? [] : [`-config-file=${config}`]),

@@ -1,4 +1,5 @@
 /** Folkmoot with its default options. */
+import { createOnTrustedNetwork } from '../../../test/support/networks/trusted-network.ts'
 import { type Address, type Open, TIMEOUT_MS } from './client.ts'
 
 const KEY = Buffer.alloc(32, 9).toString('base64')
@@ -9,7 +10,7 @@ export const nameOf = (index: number): string => `web-${index}`
 export function links(security: 'plain' | 'keys'): Open {
   return async ({ index, ip, onRequest, onMessage }) => {
     const { PackedCluster } = await import('../../../test/support/measured/packed.ts')
-    const cluster = await PackedCluster.create({
+    const cluster = await createOnTrustedNetwork(PackedCluster, {
       nodeName: nameOf(index),
       bind: `${ip}:0`,
       ...(security === 'keys' && { encryptionKeys: [KEY] }),

@@ -3,6 +3,7 @@
  * settings of the agent itself.
  */
 
+import { validateKeyVariable } from '../../options/encryption.ts'
 import type { ClusterOptions } from '../../options/options.ts'
 import { messageOf } from '../../util/error-text.ts'
 import { type HandlerSpec, isValid, parseHandler } from '../event-filters.ts'
@@ -39,6 +40,8 @@ export interface AgentConfig {
   /** The merged files and flags, without defaults. */
   settings: ConfigLayer
   cluster: ClusterOptions
+  /** The keys of FOLKMOOT_KEY, which the member uses without `encrypt_key`. */
+  variableKeys: readonly Uint8Array[]
   level: Level
   /**
    * The error about an invalid log level; empty if it is valid. A reload continues
@@ -86,8 +89,8 @@ export interface AgentConfig {
   notices: string[]
 }
 
-/** Throws ConfigError. */
-export function configure(flags: Flags, files: ConfigFiles, hostName: string): AgentConfig {
+/** `keyVariable` is the value of FOLKMOOT_KEY. Throws ConfigError. */
+export function configure(flags: Flags, files: ConfigFiles, hostName: string, keyVariable = ''): AgentConfig {
   const layer = layersOf(flags, files)
   const notices: string[] = []
   const tags = ownTags(layer, notices)
@@ -107,13 +110,17 @@ export function configure(flags: Flags, files: ConfigFiles, hostName: string): A
   const nodeName = layer.text('node_name') || hostName
   const compression = !flags.isSet('disable-compression')
   const cluster = clusterOptions(layer, { nodeName, tags, bind, compression, notices })
-  notices.push(...emptyFlagWarnings(flags, cluster))
+  const variableKeys = cluster.encryptionKeys === undefined ? keysOf(keyVariable) : []
+  const encrypted =
+    layer.text('encrypt_key') !== '' || layer.text('keyring_file') !== '' || variableKeys.length > 0
+  notices.push(...emptyFlagWarnings(flags, cluster, encrypted))
   if (layer.isSet('rejoin_after_leave') && layer.text('snapshot_path') === '') {
     notices.push("Warning: 'RejoinAfterLeave' enabled without snapshot file")
   }
   return {
     settings: layer,
     cluster,
+    variableKeys,
     level: level ?? 'INFO',
     levelProblem: level === undefined ? wrongLevel(layer.text('log_level')) : '',
     handlers,
@@ -144,7 +151,7 @@ export function configure(flags: Flags, files: ConfigFiles, hostName: string): A
       bind,
       advertise: layer.text('advertise') === '' ? '' : withPort(layer.text('advertise'), portOf(layer)),
       profile: layer.text('profile') || 'lan',
-      encrypted: layer.text('encrypt_key') !== '' || layer.text('keyring_file') !== '',
+      encrypted,
       snapshot: layer.text('snapshot_path') !== '',
       compression,
     },
@@ -164,17 +171,24 @@ export function changesNeedingRestart(running: AgentConfig, reloaded: AgentConfi
  * As in Serf, an empty flag counts as absent, since scripts pass optional settings in that way. But a
  * variable that is unset by mistake must not silently remove the protection of the cluster.
  */
-function emptyFlagWarnings(flags: Flags, { encryptionKeys, keyringFile, label }: ClusterOptions): string[] {
+function emptyFlagWarnings(flags: Flags, { label }: ClusterOptions, encrypted: boolean): string[] {
   const warn = (flag: string, effect: string) =>
     flags.has(flag)
       ? [`Warning: -${flag} is empty, so this member ${effect}. Omit the flag if that is intended`]
       : []
-  const keyFlags =
-    encryptionKeys === undefined && keyringFile === undefined ? ['encrypt', 'keyring-file'] : []
+  const keyFlags = encrypted ? [] : ['encrypt', 'keyring-file']
   return [
     ...keyFlags.flatMap((flag) => warn(flag, 'does not encrypt its traffic')),
     ...(label === undefined ? warn('label', 'has no label') : []),
   ]
+}
+
+function keysOf(keyVariable: string): Uint8Array[] {
+  try {
+    return validateKeyVariable(keyVariable)
+  } catch (error) {
+    throw new ConfigError(`Invalid encryption key: ${messageOf(error)}`)
+  }
 }
 
 function wrongLevel(given: string): string {
@@ -295,6 +309,7 @@ function clusterOptions(
     ['disable_name_resolution', { nameConflictResolution: false }],
     ['validate_node_names', { validateNodeNames: true }],
     ['skip_inbound_label_check', { skipInboundLabelCheck: true }],
+    ['trusted_network', { trustedNetwork: true }],
     ['no_verify_incoming', { verifyIncoming: false }],
     ['no_verify_outgoing', { verifyOutgoing: false }],
     ['disable_seed_retry', { rejoin: { keepSeeds: false } }],

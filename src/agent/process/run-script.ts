@@ -2,9 +2,11 @@
  * Runs the script of an event handler in a shell. It has its own process group, so that a timeout
  * ends everything that it has started.
  */
+
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { Socket } from 'node:net'
 import { join } from 'node:path'
+import { KEY_VARIABLE } from '../../options/encryption.ts'
 import { messageOf } from '../../util/error-text.ts'
 import { MAX_OUTPUT_BYTES, type Run } from '../event-handlers.ts'
 
@@ -46,7 +48,8 @@ export function runScript(
       child = spawn(script, {
         // `/bin/sh`, or `cmd.exe` with the quoting that it requires.
         shell: true,
-        env: { ...process.env, ...env },
+        // A script can log its environment, or pass it on to other programs.
+        env: { ...process.env, [KEY_VARIABLE]: undefined, ...env },
         detached: !isWindows,
         stdio: ['pipe', 'pipe', 'pipe'],
       })

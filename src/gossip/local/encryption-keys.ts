@@ -55,21 +55,14 @@ export class EncryptionKeys {
 
   /** Warns if this node is publicly reachable and has no keys. */
   begin(): void {
-    const { self, settings } = this.#context
-    if (isLoopback(settings.bindIp)) return
-    if (scopeOf(self.ip) === 'public') this.warnIfPublic()
-    else if (this.size === 0) this.#context.log('warn', unencryptedWarning(`bound to ${settings.bindIp}`))
+    if (!isLoopback(this.#context.settings.bindIp)) this.warnIfPublic()
   }
 
   /** Warns if the advertised address is public and there are no keys. */
   warnIfPublic(): void {
     const { ip } = this.#context.self
-    if (scopeOf(ip) === 'public' && this.size === 0)
-      showWarning(this.#context, unencryptedWarning(`reached at the public address ${ip}`))
+    if (scopeOf(ip) !== 'public' || this.size > 0) return
+    const risk = 'anyone who can reach its ports can impersonate any member (see encryptionKeys)'
+    showWarning(this.#context, `reached at the public address ${ip} without encryption keys: ${risk}`)
   }
-}
-
-function unencryptedWarning(where: string): string {
-  const what = 'anyone who can reach its ports can impersonate any member'
-  return `${where} without encryption keys: ${what} (see encryptionKeys)`
 }

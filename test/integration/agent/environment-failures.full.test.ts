@@ -179,7 +179,8 @@ describe('failures of the environment', { concurrency: 2, skip: withoutPosix }, 
     writeFileSync(join(folder, 'd', 'a.json'), '{"node_name":"n1"}')
     writeFileSync(join(folder, 'keys.json'), '["zz"]')
     const snapshot = join(folder, 'snapshot')
-    const check = (...flags: string[]) => run('folkmoot', ['agent', '-config-test', ...flags])
+    const check = (...flags: string[]) =>
+      run('folkmoot', ['agent', '-config-test', '-bind=127.0.0.1', ...flags])
     const good = await check(`-config-dir=${join(folder, 'd')}`, `-snapshot=${snapshot}`)
     assert.deepEqual([good.stdout, good.exit], ['==> The configuration is valid\n', 0])
     assert.ok(!existsSync(snapshot))
@@ -193,7 +194,13 @@ describe('failures of the environment', { concurrency: 2, skip: withoutPosix }, 
     const snapshot = join(fresh(), 'snapshot')
     const ip = freshIp()
     const [gossip, rpc] = [await freePort('0.0.0.0'), await freePort(ip)]
-    const flags = [`-bind=:${gossip}`, `-rpc-addr=${ip}:${rpc}`, `-snapshot=${snapshot}`, '-node=n1']
+    const flags = [
+      `-bind=:${gossip}`,
+      `-rpc-addr=${ip}:${rpc}`,
+      `-snapshot=${snapshot}`,
+      '-node=n1',
+      '-trusted-network',
+    ]
     const shell = ['-c', 'umask 0; exec "$0" "$@"', process.execPath, FOLKMOOT_CLI, 'agent', ...flags]
     const output = started(t, spawn('/bin/sh', shell, { stdio: ['ignore', 'pipe', 'ignore'] }))
     await eventually('the agent', () => output().includes('Log data will now stream'), WAIT)

@@ -135,7 +135,13 @@ test('starts no agent without the flags that follow an empty argument', async ()
 })
 
 test('warns that an agent with an empty key is not encrypted', async () => {
-  const { exit, stdout, stderr } = await run('folkmoot', ['agent', '-config-test', '-encrypt', ''])
+  const { exit, stdout, stderr } = await run('folkmoot', [
+    'agent',
+    '-config-test',
+    '-trusted-network',
+    '-encrypt',
+    '',
+  ])
   assert.match(stdout + stderr, /Warning: -encrypt is empty, so this member does not encrypt/)
   assert.equal(exit, 0)
 })

@@ -1,8 +1,10 @@
 /** One process of a deployment. It uses only the public API, and writes all that it observes to its journal. */
+
 import { existsSync } from 'node:fs'
 import { register } from 'node:module'
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import type * as Folkmoot from 'folkmoot'
+import { createOnTrustedNetwork } from '../../support/networks/trusted-network.ts'
 import { serveCalls } from '../../support/processes/child-process.ts'
 import type { Replacement } from '../../tools/mutations/hooks.ts'
 import { BACKLOG, ECHO, type Happening, NEWS } from './history.ts'
@@ -117,7 +119,12 @@ async function create(): Promise<void> {
   }
   record({ type: 'start', member, port, isShared: options.share !== undefined })
   if (isBusy) void work()
-  cluster = await folkmoot.Cluster.create({ ...options, nodeName: member, bind: `${ip}:${port}`, logger })
+  cluster = await createOnTrustedNetwork(folkmoot.Cluster, {
+    ...options,
+    nodeName: member,
+    bind: `${ip}:${port}`,
+    logger,
+  })
   isCreated = true
   record({ type: 'created' })
 }

@@ -21,7 +21,13 @@ async function visit(pool: StressPool, host: Cluster, round: number): Promise<bo
   const { address, port } = host.localMember()
   const threads = PLACEMENTS[round % PLACEMENTS.length]
   const nodeName = `guest-${round % GUEST_NAMES}`
-  const guest = await Cluster.create({ ...OPTIONS, bind: `${address}:0`, nodeName, threads })
+  const guest = await Cluster.create({
+    ...OPTIONS,
+    trustedNetwork: true,
+    bind: `${address}:0`,
+    nodeName,
+    threads,
+  })
   try {
     await guest.join([`${address}:${port}`])
     for await (const _ of guest.events()) break
@@ -65,7 +71,12 @@ export const calls: Scenario = {
   duration: 20_000,
   async play(pool) {
     const { record, machines } = pool
-    const host = await Cluster.create({ ...OPTIONS, bind: `${machines.own}:0`, nodeName: 'host' })
+    const host = await Cluster.create({
+      ...OPTIONS,
+      trustedNetwork: true,
+      bind: `${machines.own}:0`,
+      nodeName: 'host',
+    })
     host.on('query', ({ name, respond }) => (name === 'ask' ? respond('fine') : undefined))
     host.on('restarted', ({ actor, error }) => record.errors.push(`${actor} crashed: ${error}`))
     const closedAddress = `${machines.own}:${await freePort(machines.own)}`

@@ -2,11 +2,13 @@
  * One process of a web service, written as a user of the package would write it. Fastify serves
  * its routes, and an `AsyncLocalStorage` holds the tenant. The judge calls `CONTROLS` over IPC.
  */
+
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { readSync } from 'node:fs'
 import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises'
 import Fastify from 'fastify'
 import type { Message } from 'folkmoot'
+import { createOnTrustedNetwork } from '../../support/networks/trusted-network.ts'
 import { serveCalls } from '../../support/processes/child-process.ts'
 import { ownHeldBytes } from '../own-heap.ts'
 import {
@@ -55,7 +57,7 @@ let batch: Promise<void> | undefined
 process.on('uncaughtException', (error) => tally.observe('exit', false, () => `${name}: ${error.stack}`))
 
 const log = (line: string) => console.log(line)
-const cluster = await Cluster.create({
+const cluster = await createOnTrustedNetwork(Cluster, {
   nodeName: name,
   bind: `${ip}:${port}`,
   // A paused process must stay a member, however long a busy machine takes to resume it.

@@ -1,7 +1,9 @@
 /** Several Folkmoot members in one process. `pack.ts` describes the arguments, the input and the output. */
+
 import { createInterface } from 'node:readline'
 import type { Cluster } from 'folkmoot'
 import { PackedCluster } from '../measured/packed.ts'
+import { createOnTrustedNetwork } from '../networks/trusted-network.ts'
 
 const FLUSH_INTERVAL_MS = 50
 const PAYLOAD = 'x'.repeat(32)
@@ -27,7 +29,7 @@ function flush(): void {
 async function start(name: string, ip: string, tags: string): Promise<void> {
   // A transport that is an object runs on the main thread.
   const threads = addresses.length === 1 && network === undefined ? 'per-actor' : 'none'
-  const member = await PackedCluster.create({
+  const member = await createOnTrustedNetwork(PackedCluster, {
     nodeName: name,
     bind: `${ip}:7946`,
     threads,

@@ -186,7 +186,9 @@ export class SerfAgent extends Running implements TestMember {
   ) {
     const own = rpc === DEFAULT_RPC ? [] : [`-rpc-addr=${rpc}`]
     const bind = address === '' ? [] : [`-bind=${address}`]
-    super(program, ['agent', `-node=${name}`, ...bind, ...own, ...flags], { env, namespace })
+    // Serf and the previous release neither need nor accept the flag.
+    const trust = program === 'folkmoot' && namespace !== '' ? ['-trusted-network'] : []
+    super(program, ['agent', `-node=${name}`, ...bind, ...own, ...trust, ...flags], { env, namespace })
     this.program = program
     this.name = name
     this.address = address
@@ -196,7 +198,8 @@ export class SerfAgent extends Running implements TestMember {
   }
 
   /**
-   * Starts an agent with only these flags, its name and its addresses. It is killed after the test.
+   * Starts an agent with only these flags, its name and its addresses. It trusts the network of a
+   * namespace, and is killed after the test.
    */
   static async run(t: Scope, options: AgentOptions): Promise<SerfAgent> {
     const { namespace = '', ip = namespace === '' ? freshIp() : '' } = options

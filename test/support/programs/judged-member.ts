@@ -1,6 +1,8 @@
 /** A process with one member that records its user events: see `judged-processes.ts`. */
+
 import type { Cluster, ClusterOptions } from 'folkmoot'
 import { EventRecorder } from '../event-recorder.ts'
+import { createOnTrustedNetwork } from '../networks/trusted-network.ts'
 import { serveCalls } from '../processes/child-process.ts'
 import type { EventRecord } from '../simulated/event-rule.ts'
 
@@ -16,7 +18,7 @@ async function send(name: string, count: number): Promise<void> {
 const functions = {
   /** Returns the address. `event` is sent as soon as `create()` has resolved. */
   async start(options: ClusterOptions, event: string): Promise<string> {
-    cluster = await library.Cluster.create(options)
+    cluster = await createOnTrustedNetwork(library.Cluster, options)
     cluster.on('fatal', (error) => console.error(error))
     const { name, address, port } = cluster.localMember()
     recorder = new EventRecorder(cluster, { process: name, add: (record) => records.push(record) })

@@ -23,7 +23,12 @@ export interface LoadReport {
   events: string[]
 }
 
-const cluster = await Cluster.create({ ...LOAD_TOLERANT, nodeName: 'gateway', bind: 'eth0' })
+const cluster = await Cluster.create({
+  ...LOAD_TOLERANT,
+  nodeName: 'gateway',
+  bind: 'eth0',
+  trustedNetwork: true,
+})
 const records: EventRecord[] = []
 const recorder = new EventRecorder(cluster, { process: 'gateway', add: (record) => records.push(record) })
 const connections = new Agent({ keepAlive: false })

@@ -40,6 +40,7 @@ const cluster = await Cluster.create({
   share,
   nodeName: 'web',
   bind: 'eth0',
+  trustedNetwork: true,
   seeds: [seed],
   tags: { role: 'web', http },
 })

@@ -70,6 +70,8 @@ if (!/^\d+\/\d+$/.test(values.shard) || shard < 1 || shard > shardCount)
 // Tests that start the runner themselves must not add to the results.
 const resultsFile = process.env.TEST_RESULTS
 delete process.env.TEST_RESULTS
+// A developer's own key would encrypt the members of the tests.
+delete process.env.FOLKMOOT_KEY
 const builtCommit = values['keep-results']
 const keptResults = builtCommit ? usage.check(() => new KeptResults(builtCommit, isCompatibility)) : undefined
 /** The batches that start in a network namespace of their own. */

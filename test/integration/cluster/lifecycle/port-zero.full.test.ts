@@ -35,7 +35,13 @@ test('joins a Serf agent over IPv6', {
   const agent = await SerfAgent.start(t, { name: 'agent', bind: `[::1]:${await freePort('127.0.0.1')}` })
   const six = await Cluster.create({ nodeName: 'six', bind: '[::1]:0', ...LOAD_TOLERANT })
   t.after(() => six.shutdown())
-  const both = await Cluster.create({ nodeName: 'both', bind: '[::]:0', advertise: '::1', ...LOAD_TOLERANT })
+  const both = await Cluster.create({
+    nodeName: 'both',
+    bind: '[::]:0',
+    advertise: '::1',
+    trustedNetwork: true,
+    ...LOAD_TOLERANT,
+  })
   t.after(() => both.shutdown())
   await six.join([agent.address])
   await both.join([`[::1]:${six.localMember().port}`])
@@ -58,14 +64,14 @@ test('binds to a host name or an interface of this machine', async (t) => {
     const logged: string[] = []
     const say = (line: string) => logged.push(line)
     const logger = { debug: say, info: say, warn: say, error: say }
-    const cluster = await startMember(t, { nodeName: 'named', bind, logger })
+    const cluster = await startMember(t, { nodeName: 'named', bind, trustedNetwork: true, logger })
     assert.equal(cluster.localMember().address, '127.0.0.1')
     assert.ok(
       logged.some((line) => line.includes('binding 127.0.0.1: an address of the')),
       logged.join('\n'),
     )
   }
-  await assert.rejects(Cluster.create({ bind: 'nobody.invalid:0' }), {
+  await assert.rejects(Cluster.create({ bind: 'nobody.invalid:0', trustedNetwork: true }), {
     code: 'ERR_INVALID_OPTION',
     option: 'bind',
     value: 'nobody.invalid',
@@ -89,6 +95,7 @@ test('probes members at link-local addresses over UDP and TCP', {
     const cluster = await Cluster.create({
       ...{ nodeName, bind, ...LOAD_TOLERANT, threads: 'none', probeInterval: 300, probeTimeout: 100 },
       ...(advertise && { advertise }),
+      trustedNetwork: true,
     })
     t.after(() => cluster.shutdown())
     return cluster

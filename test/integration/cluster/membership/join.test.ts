@@ -122,6 +122,7 @@ test('resolves its advertised name again while alone', async (t) => {
   const dns = await FakeDns.start(t, { ips: { 'me.example.org': [before] } })
   const named = await member(t, {
     ...{ nodeName: 'named', bind: '0.0.0.0:0', advertise: 'me.example.org', dnsServers: [dns.address] },
+    trustedNetwork: true,
     rejoin: { minInterval: 200, maxInterval: 500 },
     ...DETECTING,
   })

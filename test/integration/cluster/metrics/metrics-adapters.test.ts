@@ -2,7 +2,9 @@
  * Adapters for metrics, logs and events, each with the real library: prom-client, OpenTelemetry,
  * pino, and diagnostics channels.
  */
+
 import assert from 'node:assert/strict'
+import { createSocket } from 'node:dgram'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import { describe, type TestContext, test } from 'node:test'
@@ -311,12 +313,13 @@ test('accepts pino as a logger', async (t) => {
   const lines: { level: number; msg: string; from: string }[] = []
   const logger = pino({ level: 'debug' }, { write: (line: string) => lines.push(JSON.parse(line)) })
   const cluster = await lone(t, {
-    bind: '0.0.0.0:0',
-    advertise: '127.0.0.1',
     logger: logger.child({ from: 'folkmoot' }),
     threads: 'one',
   })
-  // A member that is bound to more than loopback and has no key logs a warning.
+  // A member logs a warning when it drops a packet that it cannot read.
+  const socket = createSocket('udp4')
+  t.after(() => socket.close())
+  socket.send(Uint8Array.of(200), cluster.localMember().port, '127.0.0.1')
   await eventually('a warning', () => lines.some(({ level }) => level >= 40))
   await cluster.shutdown()
   assert.ok(lines.every(({ msg, from }) => typeof msg === 'string' && msg.length > 0 && from === 'folkmoot'))

@@ -6,12 +6,12 @@ import type { ClusterOptions } from 'folkmoot'
 import { eventually } from '../../../support/eventually.ts'
 import { Calls, kill, killAtExit } from '../../../support/processes/child-process.ts'
 import { inNamespace, NetworkNamespace, run } from '../../../support/processes/namespaces.ts'
-import { CLUSTER_KEY, PRODUCTION_ACCESS, type Started } from '../examples/programs.ts'
+import { FOLKMOOT_KEY, PRODUCTION_ACCESS, type Started } from '../examples/programs.ts'
 import { WEBSOCKET_PATHS } from './application.ts'
 import type { CallerFunctions } from './caller-program.ts'
 
 export const SEEDS = '127.0.0.1:7000'
-export const ENV = { ENVIRONMENT: 'production', CLUSTER_KEY, SEEDS }
+export const ENV = { ENVIRONMENT: 'production', FOLKMOOT_KEY, SEEDS }
 /** The `concurrency` of the application. */
 const JOBS_PER_PROCESS = 4
 const DEPLOY_TIMEOUT_MS = 120_000

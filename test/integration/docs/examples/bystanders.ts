@@ -8,7 +8,7 @@ const PROGRAM = join(import.meta.dirname, '../../../support/programs/bystanders.
 
 export interface BystanderOptions {
   /** The label and the key of the cluster, if it has them. */
-  access?: { label: string; encryptionKeys: string[] } | undefined
+  access?: { label?: string; encryptionKeys: string[] } | undefined
   /** Default: a loopback address. */
   host?: NetworkNamespace | undefined
 }
@@ -27,7 +27,7 @@ export async function startBystanders(
   const members = new Running({ path: PROGRAM }, [JSON.stringify(options)], { namespace })
   t.after(() => members.kill())
   const flags = [`-retry-join=${seed}`, '-retry-interval=1s']
-  if (access !== undefined) flags.push(`-label=${access.label}`, `-encrypt=${access.encryptionKeys[0]}`)
+  if (access !== undefined) flags.push(`-label=${access.label ?? ''}`, `-encrypt=${access.encryptionKeys[0]}`)
   const agent = await SerfAgent.run(t, { program: 'folkmoot', name: 'ops', ip, namespace, flags })
   await members.prints('the bystanders have joined')
   return [agent, members]

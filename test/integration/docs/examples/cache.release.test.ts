@@ -1,4 +1,5 @@
 /** docs/examples/cache.mjs through a rolling restart, a crash and a network partition. */
+
 import assert from 'node:assert/strict'
 import { fork } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
@@ -16,6 +17,7 @@ import {
 import { Calls, freeze, kill } from '../../../support/processes/child-process.ts'
 import type { HttpClientFunctions } from '../../../support/programs/http-client.ts'
 import { http, type Instance, rollingRestart, skip, startCluster, startInstances } from './instances.ts'
+import { FOLKMOOT_KEY } from './programs.ts'
 
 const KEYS = Array.from({ length: 9 }, (_, i) => `key-${i}`)
 
@@ -80,7 +82,11 @@ test('drops an entry whose invalidation was lost in a partition', { skip: withou
   const network = new VirtualNetwork(t)
   const namespaces = [network.add(), network.add(), network.add()]
   const http = await httpIn(t, network.bridge)
-  const { instances, bystanders } = await startCluster(t, 'cache', { namespaces })
+  const { instances, bystanders } = await startCluster(t, 'cache', {
+    namespaces,
+    env: { FOLKMOOT_KEY },
+    access: { encryptionKeys: [FOLKMOOT_KEY] },
+  })
   const [cutOff, writer, other] = instances
   const key = await eventually('a key of the first instance', async () => {
     for (const key of KEYS) await http('GET', `${other.url}/${key}`)

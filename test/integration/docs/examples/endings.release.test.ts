@@ -9,7 +9,7 @@ import { addressOf } from '../../../support/local.ts'
 import { startLocal } from '../../workers/share/local-members.ts'
 import { blocksOf } from '../pages.ts'
 import { skip } from './instances.ts'
-import { CLUSTER_KEY, importOf, onLoopback, recipe, start } from './programs.ts'
+import { FOLKMOOT_KEY, importOf, onLoopback, recipe, start } from './programs.ts'
 
 const EXAMPLES = ['server.mjs', 'cache.mjs', 'rooms.mjs', 'job.mjs']
 const RECIPES = ['fastify.mjs', 'nest.mts', 'service.mjs']
@@ -19,12 +19,12 @@ const STEADFAST = { deadNodeReclaimTime: 0, pushPullInterval: 1_000 }
 /** Starts the program as the member `web`, and a member that it joins. */
 async function joined(t: TestContext, file: string, addition = '') {
   const options: ClusterOptions = ['server.mjs', 'fastify.mjs'].includes(file)
-    ? { label: 'web.production', encryptionKeys: [CLUSTER_KEY] }
+    ? { label: 'web.production', encryptionKeys: [FOLKMOOT_KEY] }
     : {}
   const member = (nodeName: string) => startLocal(t, { nodeName, ...STEADFAST, ...options })
   const [peer, { url, env }] = [await member('peer'), await onLoopback()]
   const SEEDS = addressOf(peer)
-  const variables = { ...env, NAME: 'web', CLUSTER_PORT: '0', SEEDS, ENVIRONMENT: 'production', CLUSTER_KEY }
+  const variables = { ...env, NAME: 'web', CLUSTER_PORT: '0', SEEDS, ENVIRONMENT: 'production', FOLKMOOT_KEY }
   const code = EXAMPLES.includes(file) ? importOf(file) : recipe(file)
   const program = start(t, `${code}\n${addition}`, { args: ['web', SEEDS], env: variables })
   const printed = await program.prints(/web is ready|(http:\/\/|^)127\.0\.0\.1:\d+(?=\n)/)

@@ -10,11 +10,11 @@ import { PREVIOUS_RELEASE, releasedFolder, withoutReleased } from '../../../supp
 import { IS_RELEASE } from '../../../support/scale.ts'
 import { startLocal } from '../../workers/share/local-members.ts'
 import { http, type Instance, rollingRestart, skip } from './instances.ts'
-import { CLUSTER_KEY, onLoopback, recipe, start, startProduction } from './programs.ts'
+import { FOLKMOOT_KEY, onLoopback, recipe, start, startProduction } from './programs.ts'
 
 const ROLLING_RESTARTS = IS_RELEASE ? 5 : 1
 const USERS = 20
-const SETTINGS = { ENVIRONMENT: 'production', CLUSTER_KEY }
+const SETTINGS = { ENVIRONMENT: 'production', FOLKMOOT_KEY }
 const code = recipe('fastify.mjs')
 
 /** The example of the previous release, on the library of that release. */
@@ -61,7 +61,11 @@ describe('the production example', { skip }, () => {
   })
 
   test('serves metrics, and keeps serving while /readyz reports its drain', async (t) => {
-    const peer = await startLocal(t, { label: 'web.production', encryptionKeys: [CLUSTER_KEY], ready: false })
+    const peer = await startLocal(t, {
+      label: 'web.production',
+      encryptionKeys: [FOLKMOOT_KEY],
+      ready: false,
+    })
     const { url, env } = await onLoopback()
     const app = start(t, code, { env: { ...SETTINGS, ...env, NAME: 'web', SEEDS: addressOf(peer) } })
     await app.prints(/web is ready/)

@@ -8,7 +8,7 @@ import { addressOf } from '../../../support/local.ts'
 import { tolerantMember } from '../../../support/members.ts'
 import { textOf } from '../pages.ts'
 import { http, skip } from './instances.ts'
-import { CLUSTER_KEY, onLoopback, PRODUCTION_ACCESS, recipe, start } from './programs.ts'
+import { FOLKMOOT_KEY, onLoopback, PRODUCTION_ACCESS, recipe, start } from './programs.ts'
 
 const FASTIFY = recipe('fastify.mjs')
 const NEXT_KEY = Buffer.alloc(32, 2).toString('base64')
@@ -24,7 +24,7 @@ async function startInstance(t: TestContext, seed: Cluster, NAME: string, code: 
       ...env,
       NAME,
       ENVIRONMENT: 'production',
-      CLUSTER_KEY: `${CLUSTER_KEY},${NEXT_KEY}`,
+      FOLKMOOT_KEY: `${FOLKMOOT_KEY},${NEXT_KEY}`,
       SEEDS: addressOf(seed),
       DIRECT_PORT: '0',
     },
@@ -44,7 +44,7 @@ test('serves all users while instances hang, and doctor names these', { skip }, 
   const users = Array.from({ length: 30 }, (_, id) => `${id}`)
   const owners = () => new Set(users.map((id) => operator.owner(id, { tags: {} })?.name))
   assert.equal(owners().size, 3)
-  assert.deepEqual((await operator.keys.list()).keys, { [CLUSTER_KEY]: 4, [NEXT_KEY]: 3 })
+  assert.deepEqual((await operator.keys.list()).keys, { [FOLKMOOT_KEY]: 4, [NEXT_KEY]: 3 })
 
   for (const { child } of hung) child.kill('SIGUSR2')
   await eventually('the keys move', () => owners().size === 1)

@@ -16,8 +16,8 @@ import { blocksOf, pages, root, textOf } from '../pages.ts'
 import { type Instance, startInstances } from './instances.ts'
 
 export const GUIDE = 'docs/guide/deployment.md'
-export const CLUSTER_KEY = Buffer.alloc(32, 1).toString('base64')
-export const PRODUCTION_ACCESS = { label: 'web.production', encryptionKeys: [CLUSTER_KEY] }
+export const FOLKMOOT_KEY = Buffer.alloc(32, 1).toString('base64')
+export const PRODUCTION_ACCESS = { label: 'web.production', encryptionKeys: [FOLKMOOT_KEY] }
 
 const folder = programFolder()
 
@@ -74,13 +74,13 @@ export function launch(
 }
 
 export function startServer(t: TestContext, env: Record<string, string>, namespace = '') {
-  const common = { ENVIRONMENT: 'production', CLUSTER_KEY }
+  const common = { ENVIRONMENT: 'production', FOLKMOOT_KEY }
   return start(t, textOf('docs/examples/server.mjs'), { env: { ...common, ...env }, namespace })
 }
 
 /** Instances of the service in "Going to production". */
 export function startProduction(t: TestContext, count: number, lastCode?: string): Promise<Instance[]> {
-  const env = { ENVIRONMENT: 'production', CLUSTER_KEY, DRAIN_DELAY_MS: '0' }
+  const env = { ENVIRONMENT: 'production', FOLKMOOT_KEY, DRAIN_DELAY_MS: '0' }
   return startInstances(t, 'web', {
     count,
     code: recipe('fastify.mjs'),

@@ -14,10 +14,10 @@ import { startLocal } from '../../workers/share/local-members.ts'
 import { blocksOf, textOf } from '../pages.ts'
 import { startBystanders } from './bystanders.ts'
 import { http, skip } from './instances.ts'
-import { CLUSTER_KEY, GUIDE, onLoopback, PRODUCTION_ACCESS, recipe, start, startServer } from './programs.ts'
+import { FOLKMOOT_KEY, GUIDE, onLoopback, PRODUCTION_ACCESS, recipe, start, startServer } from './programs.ts'
 
 const startPeer = (t: TestContext, label = 'web.production') =>
-  startLocal(t, { nodeName: 'peer', tags: { role: 'web' }, label, encryptionKeys: [CLUSTER_KEY] })
+  startLocal(t, { nodeName: 'peer', tags: { role: 'web' }, label, encryptionKeys: [FOLKMOOT_KEY] })
 
 describe('deployment', { skip, concurrency: 2 }, () => {
   test('the server reports its drain, keeps serving, leaves and exits', async (t) => {
@@ -94,10 +94,10 @@ describe('deployment', { skip, concurrency: 2 }, () => {
   test('the guide lists the variables of the server, and its manifests set the required ones', () => {
     const read = [...textOf('docs/examples/server.mjs').matchAll(/^const \{(.*)\} = (?:process\.)?env$/gm)]
     const names = read.flatMap(([, list]) => list.match(/\b[A-Z][A-Z_]+/g) ?? [])
-    assert.equal(names.length, 10)
+    assert.equal(names.length, 9)
     for (const name of names) assert.ok(textOf(GUIDE).includes(`\`${name}\``), name)
     for (const { code } of blocksOf(GUIDE).filter(({ info }) => info === 'yaml'))
-      for (const name of ['ENVIRONMENT', 'CLUSTER_KEY', 'SEEDS']) assert.ok(code.includes(name), name)
+      for (const name of ['ENVIRONMENT', 'FOLKMOOT_KEY', 'SEEDS']) assert.ok(code.includes(name), name)
   })
 
   test('a busy link moves behind the network policy of the guide', { skip: withoutNamespaces }, async (t) => {
@@ -118,7 +118,7 @@ describe('deployment', { skip, concurrency: 2 }, () => {
         console.log('the link is direct')
       }`
     const pod = (NAME: string, HOST: string) => {
-      const env = { ENVIRONMENT: 'production', CLUSTER_KEY, NAME, HOST, BIND: HOST, SEEDS: '127.0.0.11' }
+      const env = { ENVIRONMENT: 'production', FOLKMOOT_KEY, NAME, HOST, BIND: HOST, SEEDS: '127.0.0.11' }
       return start(t, code, { env, namespace })
     }
     await pod('one', '127.0.0.11').prints(/one is ready/)

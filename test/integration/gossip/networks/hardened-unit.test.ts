@@ -51,7 +51,7 @@ test('names AF_NETLINK to an agent that is to find others by multicast DNS', { s
 
 test('names AF_NETLINK to a program that binds an interface', { skip }, () => {
   const program = `import { Cluster } from 'folkmoot'
-    await Cluster.create({ bind: 'lo:0' }).catch((error) => console.log(error.code, error.message))`
+    await Cluster.create({ bind: 'lo:0', trustedNetwork: true }).catch((error) => console.log(error.code, error.message))`
   const { output } = runRestricted('--input-type=module', '-e', program)
   assert.match(output, ADVICE)
   assert.match(output, /^ERR_INVALID_OPTION/)

@@ -95,16 +95,6 @@ test('drops messages that no longer fit after encryption began', () => {
   assert.equal(lone.stats()['drop.broadcast-too-large'], 1)
 })
 
-test('warns at the start when bound to a public address without keys', () => {
-  const warned = (options: ClusterOptions) =>
-    new LoneGossip(options).logged.some((line) => line.includes('without encryption keys'))
-  assert.equal(warned({ bind: '0.0.0.0:7946' }), true)
-  assert.equal(warned({ bind: '10.0.0.1:7946' }), true)
-  assert.equal(warned({ bind: '[fd00::1]:7946' }), true)
-  assert.equal(warned({ bind: '0.0.0.0:7946', encryptionKeys: [keyOf(1)] }), false)
-  for (const bind of ['127.0.0.1:7946', '127.9.9.9:0', '[::1]:7946']) assert.equal(warned({ bind }), false)
-})
-
 test('warns of encrypted streams near 20 MiB, and refuses longer ones', () => {
   const options = { encryptionKeys: [keyOf(1)], compression: false }
   const large = (length: number) => {
