@@ -5,12 +5,15 @@
 
 import { AgentUnavailable, ClientClosed } from '../errors/agent.ts'
 import { throwIfAborted } from '../options/validation.ts'
+import { heapBytesForCalls } from '../system/heap.ts'
 import { onAbort } from '../util/abort-signals.ts'
 import type { AgentConnection, MonitoredSession, Timers } from './agent-connection.ts'
 import { errorOf } from './agent-session.ts'
 
-/** Further calls reject immediately. */
+/** Further calls reject immediately. A small heap takes fewer. */
 const MAX_WAITING_CALLS = 16_384
+/** The promises, timer and signal of a call. */
+const CALL_BYTES = 8_192
 
 export interface CallsContext<Opened extends MonitoredSession> extends Pick<Timers, 'schedule'> {
   readonly connection: Pick<AgentConnection<Opened>, 'whenOpen'>
@@ -28,10 +31,23 @@ export class Calls<Opened extends MonitoredSession> {
   readonly #context: CallsContext<Opened>
   /** Ends each call without a result. */
   readonly #waiting = new Set<() => void>()
+  readonly #maxWaiting = Math.min(MAX_WAITING_CALLS, Math.floor(heapBytesForCalls() / CALL_BYTES))
   #isClosed = false
 
   constructor(context: CallsContext<Opened>) {
     this.#context = context
+  }
+
+  get isFull(): boolean {
+    return !this.#isClosed && this.#waiting.size >= this.#maxWaiting
+  }
+
+  fullError(call: string): AgentUnavailable {
+    return new AgentUnavailable(
+      call,
+      this.#context.address,
+      `${this.#maxWaiting} calls are already in flight`,
+    )
   }
 
   /** Throws ClientClosed. */
@@ -50,8 +66,7 @@ export class Calls<Opened extends MonitoredSession> {
     const { connection, address, timeout, schedule, waits, failure } = this.#context
     this.assertOpen(call)
     throwIfAborted(call, signal)
-    if (this.#waiting.size >= MAX_WAITING_CALLS)
-      throw new AgentUnavailable(call, address, `${MAX_WAITING_CALLS} calls are already in flight`)
+    if (this.isFull) throw this.fullError(call)
     const over = new AbortController()
     const end = (reason: unknown) => over.abort(reason)
     const close = () => end(new ClientClosed(call))

@@ -168,17 +168,17 @@ export class EventTooLarge extends TooLarge {
   }
 }
 
-/** Too many `userEvent()` calls are queued. The event was not sent. */
+/** Too many calls of `userEvent()`, or of another method such as `setTags()`, are queued. This call did nothing. */
 export class EventQueueFull extends FolkmootError {
   static override readonly name: string = 'EventQueueFull'
-  /** The calls that wait, and the bytes of their names and payloads. */
+  /** The calls that wait, and the bytes that they count toward the memory budget. */
   readonly calls: number
   readonly bytes: number
 
-  constructor(calls: number, bytes: number) {
+  constructor(calls: number, bytes: number, call = 'userEvent') {
     super(
       'ERR_EVENT_QUEUE_FULL',
-      `${calls} user events with ${bytes} bytes are already queued: await userEvent()`,
+      `${call}: ${calls} calls are already queued, and the memory for them is used up: await each call`,
     )
     this.calls = calls
     this.bytes = bytes

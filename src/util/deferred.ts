@@ -18,3 +18,10 @@ export function deferred<Value = void>(): Deferred<Value> {
   promise.catch(() => undefined)
   return { promise, resolve, reject }
 }
+
+/** Like `Promise.reject()`, but never reported as unhandled. */
+export function rejected(error: unknown): Promise<never> {
+  const { promise, reject } = deferred<never>()
+  reject(error)
+  return promise
+}

@@ -1,15 +1,9 @@
-/**
- * The calls of `userEvent()` that wait for gossip to accept their events. Beyond either bound, a
- * call rejects with EventQueueFull.
- */
+/** The calls of `userEvent()`, which wait for gossip to accept their events. */
 
-import { EventQueueFull } from '../../errors/errors.ts'
 import type { GossipCommand } from '../../mail/commands.ts'
 import type { ActorClient } from '../actor-client.ts'
 import type { MainThread } from '../environment.ts'
 
-const MAX_CALLS = 65_536
-const MAX_BYTES = 16 * 1024 * 1024
 /**
  * With `threads: 'none'`, replies are microtasks. One call in this many resolves in a later event
  * loop iteration, so that a loop that awaits each call does not starve timers and sockets.
@@ -21,8 +15,6 @@ const FLUSH_TIMEOUT_MS = 1_500
 export class EventCalls {
   readonly #client: Pick<ActorClient, 'ask' | 'actors' | 'death'>
   readonly #mainThread: Pick<MainThread, 'defer' | 'sleep'>
-  #calls = 0
-  #bytes = 0
   #sent = 0
 
   constructor(
@@ -34,21 +26,11 @@ export class EventCalls {
   }
 
   async send(command: GossipCommand & { type: 'user-event' }): Promise<{ lamportTime: number }> {
-    const bytes = command.name.length + (command.payload?.length ?? 0)
-    const isFull = this.#calls >= MAX_CALLS || this.#bytes >= MAX_BYTES
-    if (isFull) throw new EventQueueFull(this.#calls, this.#bytes)
-    this.#calls += 1
-    this.#bytes += bytes
     this.#sent += 1
     const endsTurn = this.#sent % CALLS_PER_TURN === 0
-    try {
-      const accepted = await this.#client.ask('userEvent', command)
-      if (endsTurn) await new Promise<void>((resolve) => this.#mainThread.defer(resolve))
-      return accepted
-    } finally {
-      this.#calls -= 1
-      this.#bytes -= bytes
-    }
+    const accepted = await this.#client.ask('userEvent', command)
+    if (endsTurn) await new Promise<void>((resolve) => this.#mainThread.defer(resolve))
+    return accepted
   }
 
   get needsFlush(): boolean {

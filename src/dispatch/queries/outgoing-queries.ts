@@ -10,7 +10,12 @@
 import { InvalidArgument, TooManyQueries } from '../../errors/errors.ts'
 import { deserializeError, serializeError } from '../../errors/serialize.ts'
 import type { TimedComponent } from '../../mail/actor.ts'
-import type { QueryAnswer, QueryEnding, QueryRequest } from '../../mail/commands.ts'
+import {
+  MAX_OUTGOING_QUERIES,
+  type QueryAnswer,
+  type QueryEnding,
+  type QueryRequest,
+} from '../../mail/commands.ts'
 import { EVENT, EventReader } from '../../mail/event-records.ts'
 import type { NewQuery, ToDispatch } from '../../mail/mail.ts'
 import { eachMessage } from '../../mail/message-batches.ts'
@@ -38,8 +43,6 @@ export interface QueryHandlers {
   onEnded(silent: readonly string[], how: QueryEnding): void
 }
 
-/** Further queries are rejected. */
-const MAX_OPEN_QUERIES = 1_024
 /**
  * Responses allowed beyond the number of known members, since others may have seen new members.
  * Further ones are dropped and counted.
@@ -130,7 +133,8 @@ export class OutgoingQueries implements TimedComponent {
   }
 
   #validate({ tags }: QueryRequest): Error | undefined {
-    if (this.#open.size + this.#starting.size >= MAX_OPEN_QUERIES) return new TooManyQueries(MAX_OPEN_QUERIES)
+    if (this.#open.size + this.#starting.size >= MAX_OUTGOING_QUERIES)
+      return new TooManyQueries(MAX_OUTGOING_QUERIES)
     const unusable = Object.entries(tags).find(([, pattern]) => !this.#patterns.isValid(pattern))
     return unusable && new InvalidArgument(`query: tag ${unusable[0]} has ${INVALID_PATTERN_TEXT}`)
   }

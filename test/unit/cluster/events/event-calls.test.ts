@@ -2,7 +2,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ActorClient } from '../../../../src/cluster/actor-client.ts'
 import { EventCalls } from '../../../../src/cluster/events/event-calls.ts'
+import { PendingCommands } from '../../../../src/cluster/pending-commands.ts'
 import { ActorExited, EventTooLarge, PacketTooLarge, QueryTooLarge } from '../../../../src/errors/errors.ts'
+import { MemoryBudget } from '../../../../src/links/memory-budget.ts'
 import type { Reply } from '../../../../src/mail/actor.ts'
 import { payloadOf } from '../../../../src/options/validation.ts'
 
@@ -14,31 +16,17 @@ function calls() {
   const client = new ActorClient(
     async () => undefined,
     () => status,
+    new PendingCommands(() => new MemoryBudget().commands),
   )
   client.start(Object({ ask: () => new Promise((resolve) => replies.push(resolve)) }))
   const eventCalls = new EventCalls(client, {
     defer: (run) => void timers.push(run),
     sleep: () => new Promise((resolve) => timers.push(resolve)),
   })
-  const send = (payload: Uint8Array | null = null) =>
-    eventCalls.send({ type: 'user-event', name: '', payload, coalesce: false })
+  const send = () => eventCalls.send({ type: 'user-event', name: '', payload: null, coalesce: false })
   const accept = () => replies.shift()?.({ ok: true, value: { lamportTime: 1 }, after: 0 })
   return { eventCalls, status, send, accept, timers }
 }
-
-test('rejects calls beyond 65,536 or 16 MiB until there is room again', async () => {
-  for (const [count, payload] of [
-    [65_536, null],
-    [256, new Uint8Array(65_536)],
-  ] as const) {
-    const { send, accept } = calls()
-    const [first] = Array.from({ length: count }, () => send(payload))
-    await assert.rejects(send(payload), { code: 'ERR_EVENT_QUEUE_FULL', calls: count })
-    accept()
-    await first
-    assert.equal(await Promise.race([send(payload), 'waits']), 'waits')
-  }
-})
 
 test('lets the event loop turn in a loop that awaits each call', async () => {
   const { send, accept, timers } = calls()
