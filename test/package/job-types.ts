@@ -14,8 +14,6 @@ type Counter = Typed<{
 }>
 type Sum = TypedAnswer<number>
 
-// As written for 1.1.0
-
 export const replies = (
   cluster: Cluster,
   options: RequestAnyOptions & { stream?: false },

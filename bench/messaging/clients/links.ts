@@ -33,7 +33,7 @@ export function links(security: 'plain' | 'keys'): Open {
       userEvent: (payload) => cluster.userEvent('deploy', payload),
       instance: {
         enter: (running) => join(running, running.length + 1),
-        warmUp: 'warmUp' in cluster ? () => cluster.warmUp() : undefined,
+        warmUp: () => cluster.warmUp(),
         ping: (to) => cluster.request(names[to], 'ping', '', REQUEST_OPTIONS),
         discover(added) {
           names[added] = nameOf(added)

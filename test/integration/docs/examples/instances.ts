@@ -70,7 +70,7 @@ export interface InstanceOptions {
   programs?: readonly string[]
   /** The program, if it is a recipe instead of a file. */
   code?: string
-  /** Another program for the last instance, such as that of an earlier release. */
+  /** Another program for the last instance, such as that of the previous release. */
   lastCode?: string | undefined
   access?: BystanderOptions['access']
   env?: Record<string, string>

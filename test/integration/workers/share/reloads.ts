@@ -44,8 +44,6 @@ interface Reload {
   processes: number
   /** The entry module of the old processes, if they run a release. */
   from?: string
-  /** False for 0.3.0, whose last process does not know that others wait, and leaves. */
-  isSeamless?: boolean
   /** The entry module of the new processes. */
   to?: string
 }
@@ -53,7 +51,7 @@ interface Reload {
 /** No request fails, no event is lost silently, and there is only ever one member. */
 export async function assertReloads(
   t: TestContext,
-  { processes, from, to, isSeamless = true }: Reload,
+  { processes, from, to }: Reload,
   start: Start,
 ): Promise<void> {
   const network = new VirtualNetwork(t)
@@ -120,8 +118,6 @@ export async function assertReloads(
       const rule = new EventRule()
       for (const record of records) rule.add(record)
       violations = rule.violations().map(({ kind, message }) => `${kind}: ${message}`)
-      // 0.3.0 loses events when the member moves between two of its processes.
-      if (!isSeamless) violations = violations.filter((text) => !/(: | of )old-\d+[: ]/.test(text))
       return violations.length === 0
     },
     { every: 500 },
@@ -130,7 +126,6 @@ export async function assertReloads(
   t.diagnostic(
     `${sent} requests in ${seconds.toFixed(0)} s; ${count('accepted')} events accepted, ${count('rejected')} rejected; ${count('lost')} events-lost`,
   )
-  if (!isSeamless) return
   assert.deepEqual(events, [], await gateway.call('history'))
   assert.deepEqual(await agent.failures(), [])
 }

@@ -49,7 +49,7 @@ test('becomes ready after a stall whose tag the application has copied', async (
   assert.deepEqual(saved(), { load: 'high' })
 })
 
-test('starts ready from a tags file in which 0.5.0 has saved reserved tags', async (t) => {
+test('starts ready from a tags file that has reserved tags', async (t) => {
   const { sim, node, seen, isReady } = await scene(t)
   const file =
     '{\n  "draining": "true",\n  "host-stalled": "true",\n  "role": "web",\n  "starting": "true"\n}'

@@ -76,7 +76,7 @@ const betweenQueries: Handler = async (backend) => {
 
 /** Every judged request of these can be answered in time. */
 export const FITTING: Readonly<Record<string, Workload>> = {
-  // The short form plays the first seven. 0.6.0 answers only the last of them.
+  // The short form plays the first seven.
   'busy/two-thirds-http': { loads: [burst(1_000)], handler: afterTimer(300), http: TWO_THIRDS_HTTP },
   'busy/few-clients': { loads: [burst(1_000)], handler: afterTimer(300), http: FEW_CLIENTS },
   'busy/many-clients': {

@@ -1,4 +1,4 @@
-/** Each sign of an absence by itself, since Serf agents and older releases give only some of them. */
+/** Each sign of an absence by itself, since Serf agents give only some of them. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { STATE } from '../../../../src/wire/message-types.ts'

@@ -123,7 +123,7 @@ test('fails once if the connection is closed', () => {
   assert.equal(address.lone.stats()['memberlist.pushPullNode.count'], 1)
 })
 
-test('dials an older member again, after it has closed the first connection', () => {
+test('dials a Serf agent again, after it has closed the first connection', () => {
   const address = new Address(false)
   for (const step of STEPS) {
     address[step]()

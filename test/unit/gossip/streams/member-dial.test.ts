@@ -4,7 +4,7 @@ import { dialMember } from '../../../../src/gossip/streams/member-dial.ts'
 import type { PingRequest, StateRequest } from '../../../../src/gossip/streams/tcp-streams.ts'
 import { utf8 } from '../../../support/text.ts'
 
-test('dials an older member again under the first ID, so that a cancellation closes that stream too', () => {
+test('dials a Serf agent again under the first ID, so that a cancellation closes that stream too', () => {
   const dials: { request: StateRequest | PingRequest; exchangeId: number | undefined }[] = []
   const streams = {
     dial: (_ip: string, _port: number, request: StateRequest | PingRequest, exchangeId?: number) =>
