@@ -65,7 +65,7 @@ for (const threads of ['per-actor', 'none'] as const) {
     await eventually('drops', async () => {
       for (let i = 0; i < 400; i++) flood.send(Buffer.alloc(8_000), port, ip)
       const metric = (await member.metrics()).find(({ name }) => name === 'folkmoot.udp.kernel-drops')
-      if (metric?.type !== 'gauge') return false
+      if (metric?.type !== 'counter') return false
       const [{ labels, value }] = metric.values
       assert.equal(labels.actor, 'detector')
       return value > 0
