@@ -16,7 +16,7 @@ import {
 } from '../frames/protocol.ts'
 import { echoedSerial, FIRST_SERIAL } from '../frames/serial-numbers.ts'
 import type { MessageHandler, SubjectFilter, SubscribeOptions, Subscription } from '../types.ts'
-import type { Subscriber } from './call.ts'
+import type { MessageSink, Subscriber } from './call.ts'
 import type { InboundLink } from './inbound-link.ts'
 import type { HandlerTable } from './inbox.ts'
 import { TopicAnnouncer } from './topic-announcer.ts'
@@ -44,7 +44,6 @@ class Topic extends TopicSubscribers {
 interface Settings extends Selection {
   readonly concurrency: number
   readonly hasOwnQueue: boolean
-  readonly isIterator: boolean
   readonly borrows?: boolean
 }
 
@@ -135,7 +134,6 @@ export class Subscriptions implements HandlerTable {
       prefix,
       concurrency,
       hasOwnQueue: OWN_QUEUE in options,
-      isIterator: false,
       borrows: BORROWS_PAYLOADS in options,
     }
     const subscription = this.#add('subscribe', name, handler, settings)
@@ -151,10 +149,10 @@ export class Subscriptions implements HandlerTable {
   }
 
   /** Subscribes an iterator, which gets no requests. */
-  addIterator(name: string, handler: MessageHandler, filter: SubjectFilter): Subscription {
+  addIterator(name: string, sink: MessageSink, filter: SubjectFilter): Subscription {
     validateTopic('messages', name)
-    const settings = { concurrency: Number.POSITIVE_INFINITY, hasOwnQueue: false, isIterator: true }
-    return this.#add('messages', name, handler, { ...validateFilter('messages', filter), ...settings })
+    const settings = { concurrency: Number.POSITIVE_INFINITY, hasOwnQueue: false }
+    return this.#add('messages', name, sink, { ...validateFilter('messages', filter), ...settings })
   }
 
   /** The topics after an `order` that the sender of these links has asked for, but has not confirmed. */
@@ -214,12 +212,12 @@ export class Subscriptions implements HandlerTable {
     for (const resolve of this.#readies.values()) resolve()
   }
 
-  #add(call: string, name: string, handler: MessageHandler, settings: Settings): Subscription {
+  #add(call: string, name: string, handler: Subscriber['handler'], settings: Settings): Subscription {
     const known = this.#topics.get(name)
     if (known === undefined && this.#topics.size >= MAX_TOPICS)
       throw new InvalidArgument(`${call}: a process can have at most ${MAX_TOPICS} topics`)
     const topic = known ?? new Topic()
-    const { concurrency, hasOwnQueue, subject, prefix, isIterator } = settings
+    const { concurrency, hasOwnQueue, subject, prefix } = settings
     const order = ++this.#lastOrder
     // A spread would put the later fields into a second object.
     const entry: Entry = {
@@ -231,7 +229,6 @@ export class Subscriptions implements HandlerTable {
       order,
       subject,
       prefix,
-      isIterator,
     }
     topic.set(entry, true)
     topic.borrows = known === undefined && settings.borrows === true

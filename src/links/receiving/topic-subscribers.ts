@@ -13,6 +13,7 @@ export interface Entry extends Subscriber, Selection {
 }
 
 const isUnfiltered = ({ subject, prefix }: Entry): boolean => subject === undefined && prefix === undefined
+const isResponder = (entry: Entry): boolean => isUnfiltered(entry) && typeof entry.handler === 'function'
 
 /** A set of subscriptions. Delivery reads a snapshot, so that handlers can subscribe and unsubscribe. */
 class Group {
@@ -94,7 +95,7 @@ export class TopicSubscribers {
   get forRequest(): readonly Entry[] | undefined {
     if (this.#responder !== undefined || this.#responders === 0) return this.#responder
     for (const entry of this.#unfiltered.entries) {
-      if (entry.isIterator) continue
+      if (!isResponder(entry)) continue
       this.#responder = [entry]
       break
     }
@@ -115,7 +116,7 @@ export class TopicSubscribers {
   set(entry: Entry, isMember: boolean): void {
     const change = isMember ? 1 : -1
     this.size += change
-    if (isUnfiltered(entry) && !entry.isIterator) this.#responders += change
+    if (isResponder(entry)) this.#responders += change
     if (entry === this.#responder?.[0]) this.#responder = undefined
     if (isUnfiltered(entry)) return this.#unfiltered.set(entry, isMember)
     this.#filters ??= new Filters()

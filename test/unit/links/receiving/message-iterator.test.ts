@@ -145,3 +145,18 @@ test('reports the messages that it drops after the shutdown has ended the iterat
   await setImmediate()
   assert.deepEqual(reader, { count: 1, dropped: 2 })
 })
+
+test('counts a message once, and 16 bytes for each further iterator, however those let go of it', async () => {
+  const { a, link } = await accepted()
+  const [reader, returned] = [1, 2].map(() => a.links.receiver.messages('t'))
+  const shortened = a.links.receiver.messages('t', { buffer: 1 })
+  const used = () => a.stats['links.memory.used.bytes']
+  await link.send(...messages('t', 2))
+  assert.equal(used(), 2_000 + 3 * 16)
+  await reader.next()
+  assert.equal(used(), 2_000 + 2 * 16)
+  await returned.return()
+  assert.equal(used(), 2_000)
+  await shortened.next()
+  assert.equal(used(), 1_000)
+})

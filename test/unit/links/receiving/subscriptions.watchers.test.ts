@@ -4,9 +4,10 @@ import { test } from 'node:test'
 import { Batch } from '../../../../src/links/connection/outbox.ts'
 import { FRAME, frameOf } from '../../../../src/links/frames/protocol.ts'
 import { FIRST_SERIAL, serialOnWire } from '../../../../src/links/frames/serial-numbers.ts'
-import { Call, type Caller, Origin, ReceivedMessage } from '../../../../src/links/receiving/call.ts'
+import { Call, type Caller, Origin } from '../../../../src/links/receiving/call.ts'
 import type { InboundLink } from '../../../../src/links/receiving/inbound-link.ts'
 import { MessageIterators } from '../../../../src/links/receiving/message-iterator.ts'
+import { SharedMessage } from '../../../../src/links/receiving/shared-message.ts'
 import { Subscriptions } from '../../../../src/links/receiving/subscriptions.ts'
 import { TopicAnnouncer } from '../../../../src/links/receiving/topic-announcer.ts'
 import { BORROWS_PAYLOADS } from '../../../../src/mail/payload.ts'
@@ -41,7 +42,7 @@ test('plans nothing for a topic that no link watches', () => {
 for (const isShared of [false, true])
   test(`announces the first handler beside an iterator ${isShared ? 'with' : 'without'} a share`, () => {
     const { table, add, watcher, hasFlushed, turn } = subscribing(isShared)
-    table.addIterator('t', () => undefined, {})
+    table.addIterator('t', { push: () => undefined }, {})
     const link = watcher()
     assert.equal(hasFlushed(), true)
     assert.deepEqual(told(link.announcer), [FRAME.subscribe, FRAME.topics])
@@ -119,8 +120,9 @@ function iterating() {
   const messages = all.add('t', { buffer: 2 })
   const call = new Call(frameOf(FRAME.message, 0, 't'), fake<Caller>({ origin: new Origin('b', 7) }), 0)
   const push = (count: number) => {
-    for (let i = 0; i < count; i++)
-      around.table.subscribersOf(call.frame)?.[0].handler(new ReceivedMessage(call, ''))
+    const sink = around.table.subscribersOf(call.frame)?.[0].handler
+    assert.ok(typeof sink === 'object')
+    for (let i = 0; i < count; i++) sink.push(new SharedMessage(call, true))
   }
   return { ...around, all, messages, push }
 }
