@@ -39,6 +39,7 @@ class Topic extends TopicSubscribers {
   isForMessagesOnly = false
   /** Whether it has only ever had one subscription, with `BORROWS_PAYLOADS`. */
   borrows = false
+  hasWarnedOfResponders = false
 }
 
 interface Settings extends Selection {
@@ -101,9 +102,15 @@ export class Subscriptions implements HandlerTable {
     return this.#topics.get(topic)?.takesRequests ?? false
   }
 
-  subscribersOf({ type, topic, subject }: Frame): readonly Subscriber[] | undefined {
-    const subscribers = this.#topics.get(topic)
-    return type === FRAME.request ? subscribers?.forRequest : subscribers?.forMessage(subject)
+  subscribersOf({ type, topic: name, subject }: Frame): readonly Subscriber[] | undefined {
+    const topic = this.#topics.get(name)
+    if (type !== FRAME.request) return topic?.forMessage(subject)
+    // Only a request shows the mistake, since a published message goes to all handlers.
+    if (topic?.hasSeveralResponders && !topic.hasWarnedOfResponders) {
+      topic.hasWarnedOfResponders = true
+      this.#context.environment.handlersCompete(name)
+    }
+    return topic?.forRequest
   }
 
   borrows(topic: string): boolean {

@@ -91,6 +91,10 @@ export class TopicSubscribers {
     return this.#responders > 0
   }
 
+  get hasSeveralResponders(): boolean {
+    return this.#responders > 1
+  }
+
   /** The oldest subscription that takes requests. */
   get forRequest(): readonly Entry[] | undefined {
     if (this.#responder !== undefined || this.#responders === 0) return this.#responder
