@@ -4,6 +4,7 @@ import { WARM_UP_TOPIC } from '../links/frames/protocol.ts'
 import type { Links } from '../links/links.ts'
 import { Job } from '../links/sending/job.ts'
 import type { Request } from '../links/sending/request.ts'
+import { OBJECTS_CONTROL_PREFIX } from '../util/objects-topic.ts'
 import { PRESENCE_TOPIC_PREFIX } from '../util/presence-topic.ts'
 import type { MainThread } from './environment.ts'
 import type { Handlers } from './events/handler-threads.ts'
@@ -120,9 +121,10 @@ export function describeBusy(list: readonly PendingWork[]): string[] {
   return list.flatMap((work) => (work.isBusy() ? work.describe() : []))
 }
 
-/** A process that ends has no use for the responses to its warm-up or its presence. */
+/** A process that ends has no use for the responses to its warm-up, its presence or the other holders of its objects. */
 function isOfApplication({ topic }: Request): boolean {
-  return topic !== WARM_UP_TOPIC && !topic.startsWith(PRESENCE_TOPIC_PREFIX)
+  const isOfAddOn = topic.startsWith(PRESENCE_TOPIC_PREFIX) || topic.startsWith(OBJECTS_CONTROL_PREFIX)
+  return topic !== WARM_UP_TOPIC && !isOfAddOn
 }
 
 function isCallOver({ isCancelled, call }: Request): boolean {

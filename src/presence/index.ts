@@ -1,4 +1,5 @@
 /** `folkmoot/presence`: entries that live as long as the process that added them. */
+import { validateAddOn } from '../cluster/add-on-options.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { assertCluster, INTERNALS } from '../cluster/internals.ts'
 import { ClusterClosed, InvalidArgument } from '../errors/errors.ts'
@@ -17,9 +18,6 @@ export type {
   PresenceHandle,
   PresenceOptions,
 } from './types.ts'
-
-/** The name becomes part of a topic, and the value of a metric's label. */
-const NAME = /^[\w.:/-]{1,200}$/
 
 /**
  * Waits for the join, and resolves when the entries of the other processes have arrived. It gives up on
@@ -46,13 +44,9 @@ export async function presence(
   assertCluster('presence', cluster)
   assertKnownOptions('presence', options, ['tags', 'schema', 'signal'])
   const { tags, schema, signal } = options
-  if (typeof name !== 'string' || !NAME.test(name))
-    throw new InvalidArgument('presence: the name must have 1 to 200 ASCII letters, digits or any of _.:/-')
+  const filter = validateAddOn('presence', name, tags)
   if (schema !== undefined && typeof schema?.['~standard']?.validate !== 'function')
     throw new InvalidArgument('presence: schema must be a Standard Schema')
-  if (tags !== undefined && !isTags(tags))
-    throw new InvalidArgument('presence: tags must be an object of strings')
-  const filter = { tags: tags && { ...tags } }
   await cluster.waitForJoin({ signal })
   return cluster[INTERNALS].inContext(async () => {
     const check = (): void => {
@@ -74,9 +68,4 @@ export async function presence(
       for (const cancel of cancels) cancel?.()
     }
   })
-}
-
-function isTags(tags: unknown): boolean {
-  if (typeof tags !== 'object' || tags === null || Array.isArray(tags)) return false
-  return Object.values(tags).every((value) => typeof value === 'string')
 }

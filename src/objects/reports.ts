@@ -1,0 +1,63 @@
+/** How a kind reports: its counters, the event `handler-failed`, and the log. */
+import { type ClusterInternals, showClusterWarning } from '../cluster/internals.ts'
+import { Counters } from '../util/counters.ts'
+import { messageOf } from '../util/error-text.ts'
+import { LimitedLog } from '../util/log-limiter.ts'
+import { printable } from '../util/printable.ts'
+import type { CloseReason } from './types.ts'
+
+/** For each problem of a kind, in 10 minutes. The counters have the rest. */
+const MAX_WARNINGS = 3
+const MAX_NAMED_KEYS = 3
+
+type Step = 'open' | 'close' | 'keep' | 'waitUntil'
+type Problem = Step | 'duplicate' | 'hung' | 'cut' | 'full' | 'agreement' | 'traces' | 'lost'
+
+export class Reports {
+  readonly counters = new Counters()
+  /** The label of its metrics. */
+  readonly label: `kind=${string}`
+  readonly #internals: ClusterInternals
+  readonly #name: string
+  readonly #topic: string
+  readonly #logs = new Map<Problem, LimitedLog>()
+
+  constructor(internals: ClusterInternals, name: string, topic: string) {
+    this.label = `kind=${name}`
+    this.#internals = internals
+    this.#name = name
+    this.#topic = topic
+  }
+
+  count(name: 'opened' | 'moved' | 'duplicates' | 'full', amount = 1): void {
+    this.counters.add(`objects.${name}{${this.label}}`, amount)
+  }
+
+  countClose(reason: CloseReason): void {
+    this.counters.add(`objects.closed{${this.label},reason=${reason}}`)
+  }
+
+  countFailure(step: Step): void {
+    this.counters.add(`objects.failures{${this.label},step=${step}}`)
+  }
+
+  /** A function of the application has thrown. `consequence` is a sentence for the log. */
+  onFailed(step: Step, key: string, cause: unknown, consequence: string): void {
+    this.countFailure(step)
+    const text = `${step} of ${JSON.stringify(key)} has failed: ${messageOf(cause)}`
+    if (!this.#internals.objects.emitFailure(this.#topic, 'threw', new Error(text, { cause })))
+      this.warn(step, key, `${text}. ${consequence}`)
+  }
+
+  warn(problem: Problem, subject: string, text: string): void {
+    const show = (_level: string, line: string): void => showClusterWarning(this.#internals, line)
+    const log = this.#logs.get(problem) ?? new LimitedLog(show, undefined, MAX_WARNINGS)
+    this.#logs.set(problem, log)
+    log.warn(subject, () => printable(`objects ${JSON.stringify(this.#name)}: ${text}`), performance.now())
+  }
+}
+
+export function listOf(names: readonly string[]): string {
+  const named = names.slice(0, MAX_NAMED_KEYS).map((name) => JSON.stringify(name))
+  return named.join(', ') + (names.length > named.length ? ` and ${names.length - named.length} more` : '')
+}
