@@ -29,7 +29,6 @@ export interface CallerOptions {
   tags?: Readonly<Record<string, string>> | undefined
 }
 
-/** The options of a process that holds objects. */
 export interface ObjectsOptions<Value = unknown, State = unknown> extends CallerOptions {
   /** Returns the object of a key. If it throws, the calls that wait for it fail. */
   open(context: OpenContext<State>): Value | PromiseLike<Value>
