@@ -5,12 +5,15 @@ on:
     branches: [main]
   pull_request:
   workflow_call:
+  # The option `server` reads undocumented properties of Node.js, which a new version can change.
+  schedule:
+    - cron: '17 4 * * 1'
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 defaults:
@@ -29,7 +32,7 @@ jobs:
       fail-fast: false
       matrix:
         os: [ubuntu-latest, macos-latest, windows-latest]
-        node: ['20.19', '22.12', '24', '26']
+        node: ${{ fromJSON(github.event_name == 'schedule' && '["latest"]' || '["20.19", "22.12", "24", "26"]') }}
     steps:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
@@ -50,6 +53,7 @@ jobs:
   # The other stages. They need Debian 12 for Serf, Consul and etcd, and privileges for network namespaces.
   stage:
     name: Debian, shard ${{ matrix.shard }}
+    if: github.event_name != 'schedule'
     runs-on: ubuntu-latest
     timeout-minutes: 45
     strategy:
