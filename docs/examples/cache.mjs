@@ -43,16 +43,6 @@ const cluster = await Cluster.create({
   seeds: SEEDS?.split(','),
 })
 
-// The member has shut down by itself. Exit, so that the platform starts a new process.
-cluster.on('fatal', exit)
-cluster.on('conflict-lost', exit)
-
-/** @param {unknown} cause */
-function exit(cause) {
-  console.error('the member has shut down', cause)
-  process.exit(1)
-}
-
 /** Promises, so that concurrent requests share one read, and an invalidation also discards a read in flight. */
 const entries = new Map()
 

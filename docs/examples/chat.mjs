@@ -24,16 +24,6 @@ const cluster = await Cluster.create({
   seeds: SEEDS?.split(','),
 })
 
-// The member has shut down by itself. Exit, so that the platform starts a new process.
-cluster.on('fatal', exit)
-cluster.on('conflict-lost', exit)
-
-/** @param {unknown} cause */
-function exit(cause) {
-  console.error('the member has shut down', cause)
-  process.exit(1)
-}
-
 /**
  * @param {string} file
  * @param {string} type

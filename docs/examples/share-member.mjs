@@ -22,13 +22,3 @@ export const cluster = await Cluster.create({
   ready: false,
   logger: { ...console, debug() {} },
 })
-
-// The member has shut down by itself. Exit, so that the process manager starts a new process.
-cluster.on('fatal', exit)
-cluster.on('conflict-lost', exit)
-
-/** @param {unknown} cause */
-function exit(cause) {
-  console.error('the member has shut down', cause)
-  process.exit(1)
-}

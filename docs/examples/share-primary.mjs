@@ -5,6 +5,7 @@
 import nodeCluster from 'node:cluster'
 import { availableParallelism } from 'node:os'
 import { fileURLToPath } from 'node:url'
+import { handleSignals } from 'folkmoot'
 // This process creates the member before any worker exists, which makes it the host process.
 import { cluster } from './share-member.mjs'
 
@@ -14,6 +15,8 @@ const WORKERS = Number(process.env.WORKERS || availableParallelism())
 /** @type {Set<Worker>} */
 const workers = new Set()
 let isStopping = false
+// This process handles signals itself, or it would hand the member over to a worker while jobs are still running.
+const { close } = handleSignals(cluster, { signals: [] })
 
 /** Resolves when the new worker is ready, and rejects if it exits before that. */
 async function startWorker() {
@@ -31,7 +34,7 @@ async function startWorker() {
 /** @param {Worker} worker */
 async function stopWorker(worker) {
   if (!workers.has(worker)) return
-  // A second signal would cut its drain short.
+  // After a second SIGTERM, the worker would not exit with 0.
   if (!worker.process.killed) worker.process.kill('SIGTERM')
   await new Promise((resolve) => worker.on('exit', resolve))
 }
@@ -62,8 +65,7 @@ async function stop() {
   if (isStopping) return
   isStopping = true
   await Promise.all([...workers].map(stopWorker))
-  await cluster.drain()
-  await cluster.shutdown()
+  await close()
 }
 
 let lastStep = Promise.resolve()
@@ -79,5 +81,4 @@ function enqueue(step) {
 nodeCluster.setupPrimary({ exec: fileURLToPath(new URL('share-worker.mjs', import.meta.url)) })
 enqueue(startMissingWorkers)
 process.on('SIGHUP', () => enqueue(reload))
-// handleSignals() would hand the member over to a worker while jobs are still running.
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, stop)

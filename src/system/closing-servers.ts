@@ -2,13 +2,15 @@
  * The option `server` of `handleSignals()`: closes HTTP servers without cutting off a response, and
  * without waiting for a connection that has none.
  *
- *     closeDelay -> stop accepting -> `until` -> close idle connections -> the last connection has closed
+ *     closeDelay -> stop accepting -> `until` -> close idle and endless connections -> the last connection has closed
  */
-import type { Server } from 'node:net'
+import { isPromise } from 'node:util/types'
 import { DESCRIBE_WAIT, type DrainOptions } from '../cluster/drain.ts'
 import { phrase, quote } from '../cluster/unfinished-work.ts'
 import { messageOf } from '../util/error-text.ts'
-import { HttpConnections, isIdle, type OpenRequest, openRequestsOf } from './http-connections.ts'
+import type { IsEndless, OpenRequest } from './http-connection.ts'
+import { HttpConnections } from './http-connections.ts'
+import type { SignalSettings } from './signal-options.ts'
 import { clearInterval, performance, setImmediate, setInterval, sleep } from './timers.ts'
 
 /** A client may have sent a request on a connection that looks idle, or may still be closing its WebSocket. */
@@ -18,9 +20,12 @@ const CHECK_INTERVAL_MS = 100
 const IDLE_GRACE_CHECKS = IDLE_GRACE_MS / CHECK_INTERVAL_MS
 
 type Until = DrainOptions['until']
+type Warn = (message: string) => void
 
 export class ClosingServers {
   readonly #http: HttpConnections
+  readonly #isEndless: IsEndless
+  readonly #warn: Warn
   readonly #destroyed = new AbortController()
   #step: 'closeDelay' | 'until' | 'connections' = 'closeDelay'
   #closing: Promise<void> | undefined
@@ -29,8 +34,10 @@ export class ClosingServers {
   #timer: NodeJS.Timeout | undefined
   #checks = 0
 
-  constructor(servers: readonly Server[]) {
-    this.#http = new HttpConnections(servers, () => this.#onClosed?.())
+  constructor({ servers, isEndless }: Pick<SignalSettings, 'servers' | 'isEndless'>, warn: Warn) {
+    this.#isEndless = guarded(isEndless, warn)
+    this.#warn = warn
+    this.#http = new HttpConnections(servers, this.#isEndless, () => this.#onClosed?.())
   }
 
   get hasBegun(): boolean {
@@ -46,18 +53,32 @@ export class ClosingServers {
   }
 
   /** Closes the servers without a drain, or goes on after an interrupted one. It waits at most until `endsAt`. */
-  async closeBy(endsAt: number, closeDelay: number, warn: (message: string) => void): Promise<void> {
+  async closeBy(endsAt: number, closeDelay: number): Promise<void> {
     this.#closing ??= this.#close(undefined, closeDelay)
     const passed = sleep(Math.max(0, endsAt - performance.now()), { signal: this.#destroyed.signal })
     const isLate = await Promise.race([this.#closing, passed.then(() => true)]).catch(() => false)
     if (isLate)
-      warn(
+      this.#warn(
         `handleSignals: the deadline has passed. It was still waiting for ${this.#describeWait().join('; ')}`,
       )
   }
 
+  /**
+   * For a member that has shut down by itself. Its iterators are about to end, and a framework would tell
+   * their clients that the subscription is complete. After a broken connection, they reconnect instead.
+   */
+  breakOffSubscriptions(): void {
+    const maySubscribe: IsEndless = (request) => isEventStream(request) || this.#isEndless(request)
+    this.#http.addEarlierConnections()
+    for (const connection of this.#http.connections.values()) connection.breakOffEndless(maySubscribe)
+  }
+
   /** Destroys all connections that are still open. */
   destroy(): void {
+    for (const port of this.#http.missingPorts)
+      this.#warn(
+        `handleSignals: no HTTP server of this process was found on port ${port}, so none was closed`,
+      )
     this.#destroyed.abort()
     clearInterval(this.#timer)
     this.#http.destroy()
@@ -71,7 +92,7 @@ export class ClosingServers {
   /** The phrases that follow "It was still waiting for" in the warning of the deadline. */
   #describeWait(): string[] {
     const connections = [...this.#http.connections.values()]
-    const responses = connections.flatMap(openRequestsOf)
+    const responses = connections.flatMap((connection) => connection.finiteRequests(this.#isEndless))
     const count = responses.length === 1 ? '1 open response' : `${responses.length} open responses`
     const waits = phrase(`${count} to`, responses.map(describeRequest))
     if (this.#step !== 'connections') return [this.#step, ...waits]
@@ -119,17 +140,40 @@ export class ClosingServers {
     const { connections, tcpSockets, isCloseAwaited } = this.#http
     // An `until` that waits for the server to close has finished with its connections, and would never end.
     if (this.#step === 'until' && !isCloseAwaited) return
+    const isGraceOver = ++this.#checks >= IDLE_GRACE_CHECKS
     for (const connection of connections.values()) {
-      connection.idleChecks = isIdle(connection) ? connection.idleChecks + 1 : 0
-      if (connection.idleChecks >= IDLE_GRACE_CHECKS) connection.socket.destroy()
+      connection.idleChecks = connection.isIdle(this.#isEndless) ? connection.idleChecks + 1 : 0
+      if (connection.idleChecks >= IDLE_GRACE_CHECKS) connection.destroy()
+      else if (isGraceOver) connection.cancelEndlessStreams(this.#isEndless)
     }
     // Without any connection, the remaining sockets are those that have not finished a TLS handshake.
-    if (++this.#checks >= IDLE_GRACE_CHECKS && connections.size === 0)
-      for (const socket of tcpSockets) socket.destroy()
+    if (isGraceOver && connections.size === 0) for (const socket of tcpSockets) socket.destroy()
   }
 }
 
+/** The application's `isEndless`. If it fails, the drain waits for the response, which loses nothing. */
+function guarded(isEndless: SignalSettings['isEndless'], warn: Warn): IsEndless {
+  let hasWarned = false
+  return (request) => {
+    try {
+      const result: unknown = isEndless?.(request)
+      if (!isPromise(result)) return Boolean(result)
+      result.catch(() => undefined)
+      throw new Error('it must not return a promise')
+    } catch (error) {
+      if (!hasWarned)
+        warn(`handleSignals: isEndless failed for ${describeRequest(request)}: ${messageOf(error)}`)
+      hasWarned = true
+      return false
+    }
+  }
+}
+
+function isEventStream({ headers }: OpenRequest): boolean {
+  return headers.accept?.includes('text/event-stream') === true
+}
+
 /** The query can hold secrets. */
-function describeRequest({ method, url = '' }: OpenRequest): string {
+function describeRequest({ method, url }: OpenRequest): string {
   return quote(`${method} ${url.split(/[?#]/, 1)[0]}`)
 }

@@ -8,27 +8,12 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import type { ServerResponse } from 'node:http'
 import type { Http2Session, Http2Stream, IncomingHttpHeaders } from 'node:http2'
 import type { Server, Socket } from 'node:net'
-import { closeAfter, currentResponseOf, isHttp1, lastRequestOf } from './http1-sockets.ts'
+import { destroySocket, HttpConnection, type IsEndless } from './http-connection.ts'
+import { activeHandles, afterListening, HttpServers } from './http-servers.ts'
+import { closeAfter, currentResponseOf, isHttp1 } from './http1-sockets.ts'
 
 /** `close()` of an HTTP server calls `closeIdleConnections()`. A plain HTTP/2 server lacks that method. */
 type HttpServer = Server & { closeIdleConnections?: () => void }
-
-/** A request whose response is unfinished. */
-export interface OpenRequest {
-  readonly method: string | undefined
-  readonly url: string | undefined
-}
-
-export interface Connection {
-  readonly socket: Socket
-  /** The open streams of HTTP/2. */
-  readonly streams: Set<OpenRequest>
-  session: Http2Session | undefined
-  /** Whether only the client can tell when it has received all responses. */
-  isClosedByClient: boolean
-  /** The checks in a row that have found no response, while the server is closing. */
-  idleChecks: number
-}
 
 interface RequestMessage {
   readonly response: ServerResponse
@@ -36,22 +21,13 @@ interface RequestMessage {
   readonly server: HttpServer
 }
 
-const LOCALHOST_ADDRESSES = ['127.0.0.1', '::1']
-
-/** A server of `node:net` has no `setTimeout()`, and the application of a framework lacks further methods. */
-export function isHttpServer(value: unknown): value is Server {
-  return ['listen', 'close', 'address', 'setTimeout', 'prependListener'].every(
-    (method) => typeof Object(value)[method] === 'function',
-  )
-}
-
 export class HttpConnections {
   /** Of the connections that were open before this object existed, those of HTTP/1 are added at the stop. */
-  readonly connections = new Map<Socket, Connection>()
+  readonly connections = new Map<Socket, HttpConnection>()
   /** The TCP connections under TLS, including those whose handshake has not ended. */
   readonly tcpSockets = new Set<Socket>()
-  /** The servers, with the port of each one that has listened on an address of `localhost`. */
-  readonly #servers = new Map<HttpServer, number | undefined>()
+  readonly #servers: HttpServers
+  readonly #isEndless: IsEndless
   /** An HTTP/2 session exposes only a proxy of its socket. That passes on this property, which has the connection. */
   readonly #key = Symbol('folkmoot.connection')
   readonly #removals: (() => void)[] = []
@@ -62,10 +38,16 @@ export class HttpConnections {
   #isCloseAwaited = false
 
   /** `onClosed` is called whenever a connection or a server has closed. */
-  constructor(servers: readonly Server[], onClosed: () => void) {
+  constructor(servers: readonly (Server | number)[], isEndless: IsEndless, onClosed: () => void) {
+    this.#isEndless = isEndless
     this.#onClosed = onClosed
-    for (const server of new Set(servers)) this.#addServer(server)
-    this.#subscribe('net.server.socket', (message) => this.#onAccepted(Object(message).socket))
+    this.#servers = new HttpServers(servers)
+    this.#servers.watch((server, socket) => this.#addServer(server, socket))
+    this.#removals.push(() => this.#servers.stopWatching())
+  }
+
+  get missingPorts(): number[] {
+    return this.#servers.missingPorts
   }
 
   get acceptedCount(): number {
@@ -88,19 +70,23 @@ export class HttpConnections {
     this.#isAccepting = false
     // Socket.IO replaces the listeners of `request`, and an HTTP/2 server changes its API if it has one.
     this.#subscribe('http.server.request.start', (message) => this.#onLateRequest(Object(message)))
+    this.addEarlierConnections()
+    for (const connection of this.connections.values()) connection.refuseFurtherRequests(this.#isEndless)
+    for (const server of this.#servers.all) this.#closeServer(server)
+  }
+
+  /** Adds the connections of HTTP/1 that were open before this object existed. */
+  addEarlierConnections(): void {
     for (const socket of this.#acceptedSockets().filter(isHttp1)) this.#addConnection(socket)
-    for (const connection of this.connections.values()) refuseFurtherRequests(connection)
-    for (const server of this.#servers.keys()) this.#closeServer(server)
   }
 
   destroy(): void {
     this.stopAccepting()
-    for (const { socket, session } of this.connections.values()) {
-      session?.destroy()
-      socket.destroy()
-    }
-    for (const socket of [...this.tcpSockets, ...this.#acceptedSockets()]) socket.destroy()
+    for (const connection of this.connections.values()) connection.destroy()
+    for (const socket of this.tcpSockets) socket.destroy()
+    for (const socket of this.#acceptedSockets()) destroySocket(socket)
     this.removeListeners()
+    this.#servers.closeLateServers()
   }
 
   removeListeners(): void {
@@ -109,18 +95,21 @@ export class HttpConnections {
 
   /** Only this list of Node.js has the connections that were open before this object existed. */
   #acceptedSockets(): Socket[] {
-    const handles: Socket[] = Object(process)._getActiveHandles?.() ?? []
-    return handles.filter((handle) => this.#servers.has(Object(handle).server))
+    const isAccepted = (handle: unknown): handle is Socket => this.#servers.all.has(Object(handle).server)
+    return activeHandles().filter(isAccepted)
   }
 
-  #addServer(server: HttpServer): void {
-    const onListening = (): void => {
-      this.#servers.set(server, localhostPortOf(server))
-      if (!this.#isAccepting) this.#closeServer(server)
+  #addServer(server: HttpServer, accepted: Socket | undefined): void {
+    const closeIfLate = (): void => {
+      if (!this.#isAccepting) afterListening(() => this.#closeServer(server))
     }
     this.#guardIdleClosing(server)
-    onListening()
-    this.#listen(server, 'listening', onListening)
+    if (accepted !== undefined) this.#onConnection(server, accepted)
+    closeIfLate()
+    this.#listen(server, 'listening', () => {
+      this.#servers.noteListening(server)
+      closeIfLate()
+    })
     this.#listen(server, 'connection', (socket: Socket) => this.#onConnection(server, socket))
     this.#listen(server, 'secureConnection', (socket: Socket) => this.#addConnection(socket))
     this.#listen(server, 'session', (session: Http2Session) => this.#onSession(session))
@@ -155,16 +144,6 @@ export class HttpConnections {
     this.#listen(server, 'newListener', (event: string) => (this.#isCloseAwaited ||= event === 'close'))
   }
 
-  /** On `localhost`, Fastify opens a second server for the other IP version, and does not expose it. */
-  #onAccepted(socket: Socket): void {
-    const { server } = Object(socket)
-    if (this.#servers.has(server) || !isHttpServer(server)) return
-    const port = localhostPortOf(server)
-    if (port === undefined || ![...this.#servers.values()].includes(port)) return
-    this.#onConnection(server, socket)
-    this.#addServer(server)
-  }
-
   #onConnection(server: HttpServer, socket: Socket): void {
     this.#acceptedCount++
     if ('setSecureContext' in server) {
@@ -173,14 +152,8 @@ export class HttpConnections {
     } else this.#addConnection(socket)
   }
 
-  #addConnection(socket: Socket): Connection {
-    const connection: Connection = this.connections.get(socket) ?? {
-      socket,
-      streams: new Set(),
-      session: undefined,
-      isClosedByClient: false,
-      idleChecks: 0,
-    }
+  #addConnection(socket: Socket): HttpConnection {
+    const connection = this.connections.get(socket) ?? new HttpConnection(socket)
     Reflect.set(socket, this.#key, connection)
     // A socket that another server passes on can have closed meanwhile.
     if (socket.destroyed || this.connections.has(socket)) return connection
@@ -192,12 +165,12 @@ export class HttpConnections {
     return connection
   }
 
-  #connectionOf(session: Http2Session | undefined): Connection | undefined {
+  #connectionOf(session: Http2Session | undefined): HttpConnection | undefined {
     return Object(session?.socket)[this.#key]
   }
 
   #onLateRequest({ response, socket, server }: RequestMessage): void {
-    if (!this.#servers.has(server)) return
+    if (!this.#servers.all.has(server)) return
     this.#addConnection(socket).idleChecks = 0
     closeAfter(response)
   }
@@ -206,7 +179,7 @@ export class HttpConnections {
     const connection = this.#connectionOf(session)
     if (connection === undefined) return
     connection.session = session
-    if (!this.#isAccepting) refuseFurtherRequests(connection)
+    if (!this.#isAccepting) connection.refuseFurtherRequests(this.#isEndless)
   }
 
   #onStream(stream: Http2Stream, headers: IncomingHttpHeaders): void {
@@ -218,12 +191,8 @@ export class HttpConnections {
       return
     }
     connection.session = session
-    // This method opens a WebSocket or a tunnel.
-    if (headers[':method'] === 'CONNECT') return
-    const request: OpenRequest = { method: headers[':method'], url: headers[':path'] }
-    connection.streams.add(request)
-    stream.once('close', () => connection.streams.delete(request))
-    if (!this.#isAccepting) refuseFurtherRequests(connection)
+    connection.addStream(stream, headers)
+    if (!this.#isAccepting) connection.refuseFurtherRequests(this.#isEndless)
   }
 
   /** The listener comes first, so that it sees a connection before the server reads from it. */
@@ -236,37 +205,4 @@ export class HttpConnections {
     subscribe(channel, listener)
     this.#removals.push(() => unsubscribe(channel, listener))
   }
-}
-
-export function openRequestsOf({ socket, streams }: Connection): OpenRequest[] {
-  const request = currentResponseOf(socket)?.req
-  if (request === undefined) return [...streams]
-  // The routers of Express change the `url`.
-  return [{ method: request.method, url: Object(request).originalUrl ?? request.url }]
-}
-
-/** A handler can still be reading an upload after it has responded. */
-export function isIdle(connection: Connection): boolean {
-  const isUploading = lastRequestOf(connection.socket)?.complete === false
-  return openRequestsOf(connection).length === 0 && !isUploading && !connection.isClosedByClient
-}
-
-function refuseFurtherRequests(connection: Connection): void {
-  const { socket, session, streams } = connection
-  if (session !== undefined) {
-    // An HTTP/2 client acknowledges data as it reads. A closed socket would answer that with a reset,
-    // which discards the rest of the response in the kernel's buffer.
-    connection.isClosedByClient ||= streams.size > 0
-    session.close()
-    return
-  }
-  // Node.js drops the pipelined responses behind one that closes the connection.
-  const response = currentResponseOf(socket)
-  if (response !== undefined && response.req === lastRequestOf(socket)) closeAfter(response)
-}
-
-function localhostPortOf(server: Server): number | undefined {
-  const address = server.address()
-  if (typeof address !== 'object' || address === null) return undefined
-  return LOCALHOST_ADDRESSES.includes(address.address) ? address.port : undefined
 }

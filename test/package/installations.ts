@@ -188,29 +188,24 @@ export async function bundlers(): Promise<string> {
   })
 }
 
-/**
- * A folder with package managers, TypeScript versions and frameworks, installed from
- * their own lock file.
- */
-export async function hosts(): Promise<string> {
-  const fixture = 'test/package/hosts'
-  return await kept('hosts', hashOf(fixture), async (folder) => {
+/** A folder with the packages of the lock file in `test/package/KIND`. */
+async function locked(kind: string): Promise<string> {
+  const fixture = `test/package/${kind}`
+  return await kept(kind, hashOf(fixture), async (folder) => {
     cpSync(join(root, fixture), folder, { recursive: true })
     const args = ['ci', '--ignore-scripts', '--prefer-offline', '--no-audit', '--no-fund']
     await run('npm', args, { cwd: folder })
   })
 }
 
-/** A folder with SvelteKit and Nitro, installed from their own lock file. */
-export async function frameworks(): Promise<string> {
-  const fixture = 'test/package/frameworks'
-  return await kept('frameworks', hashOf(fixture), async (folder) => {
-    cpSync(join(root, fixture), folder, { recursive: true })
-    await run('npm', ['ci', '--ignore-scripts', '--prefer-offline', '--no-audit', '--no-fund'], {
-      cwd: folder,
-    })
-  })
-}
+/** A folder with package managers, TypeScript versions, Jest and Next.js. */
+export const hosts = (): Promise<string> => locked('hosts')
+
+/** A folder with SvelteKit and Nitro. */
+export const frameworks = (): Promise<string> => locked('frameworks')
+
+/** A folder with servers and clients of GraphQL and tRPC, a proxy, and frameworks that handle signals. */
+export const services = (): Promise<string> => locked('services')
 
 /** A folder with these packages, each given as `name@version`. `kind` has no hyphen. */
 export async function installed(kind: string, ...packages: string[]): Promise<string> {

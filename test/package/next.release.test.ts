@@ -25,6 +25,26 @@ const next = async () => join(await hosts(), 'node_modules', 'next', 'dist', 'bi
 
 const ROUTE = join('app', 'members', 'route.js')
 
+const SLOW_ROUTE = `export const dynamic = 'force-dynamic'
+export function GET(request) {
+  const start = async (body) => {
+    body.enqueue(Buffer.from('first '))
+    await new Promise((resolve) => setTimeout(resolve, Number(new URL(request.url).searchParams.get('ms'))))
+    body.enqueue(Buffer.from('last'))
+    body.close()
+  }
+  return new Response(new ReadableStream({ start: (body) => void start(body) }))
+}`
+
+/** Sends one request after another. Resolves with the code of the first error. */
+async function askUntilRefused(url: string): Promise<unknown> {
+  try {
+    for (;;) assert.equal(await (await fetch(url)).text(), 'first last')
+  } catch (error) {
+    return Object(error).cause?.code ?? error
+  }
+}
+
 /** A project with the route `/members`. */
 async function project(t: TestContext, config: string, route: string): Promise<string> {
   const folder = folderIn(t, await hosts(), {
@@ -58,7 +78,7 @@ type Get = () => Promise<unknown>
 async function serving(
   cwd: string,
   command: string[],
-  use: (get: Get, server: ChildProcess) => Promise<unknown>,
+  use: (get: Get, server: ChildProcess, url: string) => Promise<unknown>,
   variables = {},
 ) {
   const port = `${await freePort('127.0.0.1')}`
@@ -79,12 +99,16 @@ async function serving(
   const until = (holds: () => boolean) => eventually(() => output, holds, { within: 60_000 })
   try {
     await until(() => output.includes('Ready'))
-    return await use(async () => {
-      const answer = await fetch(`http://127.0.0.1:${port}/members`)
-      if (answer.ok) return await answer.json()
-      await until(() => output.includes('Error'))
-      return output
-    }, server)
+    return await use(
+      async () => {
+        const answer = await fetch(`http://127.0.0.1:${port}/members`)
+        if (answer.ok) return await answer.json()
+        await until(() => output.includes('Error'))
+        return output
+      },
+      server,
+      `http://127.0.0.1:${port}`,
+    )
   } finally {
     server.kill('SIGKILL')
     await gone
@@ -117,12 +141,14 @@ if (IS_RELEASE) {
     assert.deepEqual(await answerOf(moveAway(t, folder), 'server.js'), [HOST])
   })
 
-  test('leaves and exits on SIGTERM under next start', { skip }, async (t) => {
+  test('finishes all requests, leaves and exits on SIGTERM under next start', { skip }, async (t) => {
     const folder = await project(t, 'export default {}\n', blockUnder('Next.js', 'js'))
     writeFileSync(
       join(folder, 'instrumentation.js'),
       blockUnder('Leaving on SIGTERM', 'js').replace('...network,', "$& bind: '127.0.0.1:0',"),
     )
+    mkdirSync(join(folder, 'app', 'slow'))
+    writeFileSync(join(folder, 'app', 'slow', 'route.js'), SLOW_ROUTE)
     await run(process.execPath, [await next(), 'build'], {
       cwd: folder,
       env: { NEXT_TELEMETRY_DISABLED: '1' },
@@ -135,9 +161,13 @@ if (IS_RELEASE) {
     await serving(
       folder,
       [await next(), 'start', '--hostname=127.0.0.1'],
-      async (get, server) => {
+      async (get, server, url) => {
         await eventually('the join', async () => isDeepStrictEqual(await get(), [HOST, 'peer'].sort()))
+        const long = await fetch(`${url}/slow?ms=12000`)
+        const clients = Array.from({ length: 8 }, () => askUntilRefused(`${url}/slow?ms=100`))
         server.kill('SIGTERM')
+        assert.deepEqual(await Promise.all(clients), Array(8).fill('ECONNREFUSED'))
+        assert.equal(await long.text(), 'first last')
         await eventually('the exit', () => !isRunning(server), { within: 60_000 })
         await eventually('the departure', () => ['left', 'failed'].includes(peer.member(HOST)?.status ?? ''))
         assert.deepEqual([peer.member(HOST)?.status, server.exitCode], ['left', 0])

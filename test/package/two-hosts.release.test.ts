@@ -1,13 +1,12 @@
 /** The recipe of each framework forms a cluster of two hosts, and its deploy fails no call. */
-import assert from 'node:assert/strict'
 import { cpSync, mkdirSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { type TestContext, test } from 'node:test'
-import { edit, withApplication, withHandlers } from '../integration/docs/deploys/application.ts'
+import { edit, withApplication } from '../integration/docs/deploys/application.ts'
 import { Deploy, ENV } from '../integration/docs/deploys/deploy.ts'
 import { GREETINGS, testIpFamilies } from '../integration/docs/deploys/ip-families.ts'
 import { FOLKMOOT_KEY, launch, recipe } from '../integration/docs/examples/programs.ts'
-import { blockWith, textOf } from '../integration/docs/pages.ts'
+import { blockWith } from '../integration/docs/pages.ts'
 import { programFolder } from '../support/local.ts'
 import { inNamespace, NetworkNamespace, withoutNamespaces } from '../support/networks/virtual-network.ts'
 import {
@@ -24,8 +23,6 @@ import {
 const skip = withoutNamespaces || (await withoutRegistry())
 const NEXT_ENV = { NEXT_TELEMETRY_DISABLED: '1', NEXT_MANUAL_SIG_HANDLE: 'true' }
 const NETWORK = "bind: '[::]:7946', seeds: process.env.SEEDS.split(',')"
-/** The guide asks for this in an application of Nitro 3 that has WebSockets. */
-const EXITING_HOOK = "nitroApp.hooks.hook('close', () => process.exit())"
 
 async function build(t: TestContext, tools: string, command: string, files: Record<string, string>) {
   const cwd = folderIn(t, tools, {
@@ -92,17 +89,9 @@ for (const [name, tools, setting] of [
   ['Nitro 3', frameworks, "traceDeps: ['folkmoot']"],
 ] as const)
   test(name, { skip }, async (t) => {
-    const [hook] = /nitroApp\.hooks[^`]*/.exec(textOf('docs/guide/frameworks.md')) ?? assert.fail()
     const folder = await build(t, await tools(), 'nitro', {
       'nitro.config.mjs': `export default { ${setting}, plugins: ['./member.js'] }`,
-      'member.js': withHandlers(`import { Cluster } from 'folkmoot'
-export default async (nitroApp) => {
-  const cluster = await Cluster.create({ ${NETWORK}, tags: { role: 'web' }, ready: false })
-  globalThis.member = cluster${GREETINGS}
-  ${hook}
-  ${name === 'Nitro 3' ? EXITING_HOOK : ''}
-  await cluster.setReady()
-}`),
+      'member.js': withApplication(programUnder('Nitro')) + GREETINGS,
     })
     await testIpFamilies(t, folder, ['.output/server/index.mjs'])
     await testDeploy(t, folder, ['.output/server/index.mjs'])

@@ -305,22 +305,22 @@ describe('failures of the environment that need root', { concurrency: 2, skip: w
   test('ends at a second signal as process 1 of a container', async (t) => {
     const program = join(import.meta.dirname, '..', '..', 'support', 'programs', 'endless-drain.js')
     const endings = [
-      { command: [program], ready: 'ready', status: 143 },
-      { command: (await agentSetup()).args, ready: 'Log data will now stream', status: 1 },
+      { command: [program], ready: 'ready', signal: 'SIGINT', status: 130 },
+      { command: (await agentSetup()).args, ready: 'Log data will now stream', signal: 'SIGTERM', status: 1 },
     ]
     await Promise.all(
-      endings.map(async ({ command, ready, status }) => {
+      endings.map(async ({ command, ready, signal, status }) => {
         const child = spawn('unshare', ['--pid', '--fork', '--kill-child', process.execPath, ...command], {
           stdio: ['ignore', 'pipe', 'ignore'],
         })
         const output = started(t, child)
         await eventually('it is ready', () => output().includes(ready), WAIT)
         const [first] = readFileSync(`/proc/${child.pid}/task/${child.pid}/children`, 'utf8').split(' ')
-        process.kill(Number(first), 'SIGTERM')
+        process.kill(Number(first), signal)
         // A signal that comes sooner is a copy of the first.
         await sleep(1_500)
         try {
-          process.kill(Number(first), 'SIGTERM')
+          process.kill(Number(first), signal)
         } catch {
           // The first signal has ended it already.
         }

@@ -18,7 +18,7 @@ writeRecipes('recipes.md', folder)
 const recipes = writeRecipes('frameworks.md', folder)
 const unix = { skip: process.platform === 'win32' && 'the signals of Unix' }
 
-test('streams what a script publishes, and ends the streams at a drain', unix, async (t) => {
+test('streams what a script publishes, and breaks off the streams at a drain', unix, async (t) => {
   const watcher = await tolerantMember(t, { nodeName: 'watcher' })
   await startBystanders(t, addressOf(watcher))
   const changes: string[] = []
@@ -44,9 +44,11 @@ test('streams what a script publishes, and ends the streams at a drain', unix, a
   await watcher.waitFor({ status: 'left' }, 1)
   assert.deepEqual(changes, ['resync'])
 
+  const events = sports.body?.pipeThrough(new TextDecoderStream()).getReader() ?? assert.fail()
+  assert.equal((await events.read()).value, 'data: "goal\\n\\ndata: 2"\n\n')
   await server.ends('SIGTERM')
   assert.doesNotMatch(server.output, /the result is "deadline"/)
-  assert.equal(await sports.text(), 'data: "goal\\n\\ndata: 2"\n\n')
+  await assert.rejects(events.read(), { message: 'terminated' })
 })
 
 test('keeps one member and only the newest handler across reloads', async (t) => {

@@ -1,6 +1,6 @@
 /**
  * An idle connection stays open for a second after `until`, and a proxy can send a request on it. The
- * guide's servers must not start a response there that never ends. They run in this process, so that
+ * guide's servers must not let a response there hold the drain. They run in this process, so that
  * a busy machine cannot delay the request beyond that second.
  */
 import assert from 'node:assert/strict'
@@ -9,7 +9,6 @@ import { writeFileSync } from 'node:fs'
 import { get, type IncomingMessage } from 'node:http'
 import { connect } from 'node:net'
 import { join } from 'node:path'
-import { text } from 'node:stream/consumers'
 import { type TestContext, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { eventually } from '../../support/eventually.ts'
@@ -37,20 +36,26 @@ async function requestAfterUntil(t: TestContext, code: string, path: string): Pr
   await once(server, 'connection')
   void close()
   await eventually('the server is closing', () => !server.listening, { every: 10 })
-  const [response] = await once(get({ path, createConnection: () => socket }), 'response')
+  const headers = { accept: 'text/event-stream' }
+  const [response] = await once(get({ path, headers, createConnection: () => socket }), 'response')
   return response
 }
 
 for (const [name, code] of Object.entries({
-  'the guide to the shutdown': `${MEMBER}\n${blockWith('docs/guide/graceful-shutdown.md', 'eventStreams')}\nserver.${LISTEN}`,
+  'the guide to the shutdown': `${MEMBER}\n${blockWith('docs/guide/graceful-shutdown.md', 'new WebSocketServer')}\nserver.${LISTEN}`,
   'the recipe': blockWith('docs/guide/recipes.md', '// events.mjs'),
 }))
-  test(`${name} ends a late event stream, so that the browser reconnects`, async (t) => {
+  test(`${name} breaks off a late event stream, so that the browser reconnects`, async (t) => {
+    const warnings: string[] = []
+    const onWarning = ({ message }: Error) => warnings.push(message)
+    process.on('warning', onWarning)
+    t.after(() => process.off('warning', onWarning))
     const response = await requestAfterUntil(t, code, '/sports')
     // After any other status or type, an EventSource gives up.
     assert.equal(response.statusCode, 200)
     assert.equal(response.headers['content-type'], 'text/event-stream')
-    assert.equal(await text(response), '')
+    await assert.rejects(response.toArray(), { code: 'ECONNRESET' })
+    assert.doesNotMatch(warnings.join(), /deadline/)
   })
 
 test('the guide to Socket.IO refuses a late session', async (t) => {

@@ -1,4 +1,4 @@
-/** A program whose member never finishes to drain, so only a second signal ends it. */
+/** A program whose member never finishes to drain, so only a second SIGINT ends it. */
 import { handleSignals } from '../../../src/index.ts'
 
 const member = {

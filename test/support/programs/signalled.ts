@@ -14,7 +14,7 @@ const cluster = await Cluster.create({
 })
 handleSignals(cluster, {
   drain: how !== 'leave' && { until: () => sleep(Number(how)), deadline: 60_000 },
-  ended: () => console.log(`ended, ${process.listenerCount('SIGTERM')} handlers are left`),
+  ended: () => console.log('ended'),
 })
 await cluster.join([seed])
 console.log('ready')

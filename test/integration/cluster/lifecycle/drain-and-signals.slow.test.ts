@@ -360,23 +360,23 @@ for (const [how, signal] of [
     if (how !== 'leave') await seed.waitFor({ name: 'signalled', tags: { draining: 'true' } }, 1)
     const [code] = await once(child, 'exit')
     assert.equal(code, 0, output())
-    assert.match(output(), /ended, 0 handlers are left\n$/)
+    assert.match(output(), /ended\n$/)
     await until(() => seed.member('signalled')?.status === 'left', 'it has left')
   })
 }
 
-test('ends the process at a second signal', {
+test('ends the process at a second Ctrl-C', {
   skip: onWindows('POSIX signals'),
 }, async (t) => {
   const seed = await tolerantMember(t, { nodeName: 'seed' })
   const { child } = await signalled(t, seed, '60000')
-  child.kill('SIGTERM')
+  child.kill('SIGINT')
   await seed.waitFor({ name: 'signalled', tags: { draining: 'true' } }, 1)
   // A signal that comes sooner is a copy of the first.
   await sleep(600)
-  child.kill('SIGTERM')
+  child.kill('SIGINT')
   const [code, signal] = await once(child, 'exit')
-  assert.deepEqual([code, signal], [null, 'SIGTERM'])
+  assert.deepEqual([code, signal], [null, 'SIGINT'])
 })
 
 test('removes the handlers of handleSignals() on request', async (t) => {

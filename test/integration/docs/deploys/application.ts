@@ -77,10 +77,5 @@ const CLOSING_HOOKS = {
 
 export function withApplication(code: string, hook: keyof typeof CLOSING_HOOKS = 'comment'): string {
   const [text, replacement] = CLOSING_HOOKS[hook]
-  return withHandlers(edit(code, text, replacement))
-}
-
-/** For a program that calls `closePools()` itself. */
-export function withHandlers(code: string): string {
-  return edit(code, /^ *(await )?cluster\.setReady\(\)/m, `${APPLICATION}$&`)
+  return edit(edit(code, text, replacement), /^ *(await )?cluster\.setReady\(\)/m, `${APPLICATION}$&`)
 }

@@ -32,6 +32,8 @@ const WINDOW_BYTES = 2_000_000
 /** Sends a request on its one connection, and resolves with the body of the response. */
 type Send = (path: string, upload?: Readable) => Promise<Readable>
 
+const headersOf = (path: string) => (path === '/events' ? { accept: 'text/event-stream' } : {})
+
 class Trial {
   readonly isSecure: boolean
   readonly isHttp2: boolean
@@ -70,7 +72,11 @@ class Trial {
     if (this.isHttp2) {
       const session = this.session(port)
       return async (path, upload) => {
-        const stream = session.request({ ':path': path, ':method': upload ? 'POST' : 'GET' })
+        const stream = session.request({
+          ':path': path,
+          ':method': upload ? 'POST' : 'GET',
+          ...headersOf(path),
+        })
         upload?.pipe(stream)
         await once(stream, 'response')
         return stream
@@ -81,10 +87,10 @@ class Trial {
     const target = { protocol: this.isSecure ? 'https:' : 'http:', host: '127.0.0.1', port, agent }
     return (path, upload) =>
       new Promise((resolve, reject) => {
-        const sent = request({ ...target, path, method: upload ? 'POST' : 'GET' }, resolve).on(
-          'error',
-          reject,
-        )
+        const sent = request(
+          { ...target, path, method: upload ? 'POST' : 'GET', headers: headersOf(path) },
+          resolve,
+        ).on('error', reject)
         if (upload === undefined) sent.end()
         else upload.pipe(sent)
       })
@@ -201,10 +207,11 @@ const CLIENTS: Record<string, (trial: Trial) => Promise<void>> = {
     assert.equal(await lengthOf(await response), MEDIUM_BYTES + '/later-bytes alive'.length)
   },
 
-  async 'an event stream that until ends'(trial) {
-    const body = await trial.client()('/events')
+  async 'an endless event stream'(trial) {
+    const body = (await trial.client()('/events')).on('error', () => undefined).setEncoding('utf8')
+    assert.deepEqual(await once(body, 'data'), ['data: 안녕\n\n'])
     trial.stop()
-    assert.equal(await text(body), 'data: 안녕\n\n')
+    await closeOf(body)
   },
 
   async '200 busy keep-alive connections'(trial) {
@@ -260,7 +267,7 @@ const CLIENTS: Record<string, (trial: Trial) => Promise<void>> = {
 
 /** The guide's `until` and its call of `handleSignals()`. */
 function recipe(): string {
-  const block = blocksOf('docs/guide/graceful-shutdown.md').find(({ code }) => code.includes('eventStreams'))
+  const block = blocksOf('docs/guide/graceful-shutdown.md').find(({ code }) => code.includes('isEndless'))
   assert.ok(block)
   return block.code.slice(block.code.indexOf('function until'))
 }

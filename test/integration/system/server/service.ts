@@ -20,7 +20,6 @@ import { createCertificate } from '../../../support/servers/certificates.ts'
 const [protocol, recipe] = process.argv.slice(2)
 const cluster = await Cluster.create({ bind: '127.0.0.1:0', threads: 'one', leavePropagateDelay: 0 })
 const released = once(process, 'SIGUSR2')
-const eventStreams = new Map<object, Writable>()
 let handled = 0
 
 async function respond(request: IncomingMessage | Http2ServerRequest, response: Writable): Promise<void> {
@@ -29,10 +28,8 @@ async function respond(request: IncomingMessage | Http2ServerRequest, response: 
   if (pathname !== '/') console.log(`handling ${pathname}`)
   if (pathname === '/bytes') response.end(Buffer.alloc(Number(searchParams.get('count'))))
   else if (pathname === '/upload') response.end(String(Buffer.concat(await request.toArray()).length))
-  else if (pathname === '/events') {
-    eventStreams.set(request, response)
-    response.write('data: 안녕\n\n')
-  } else if (pathname === '/') setTimeout(() => response.end('hello'), Math.random() * 10)
+  else if (pathname === '/events') response.write('data: 안녕\n\n')
+  else if (pathname === '/') setTimeout(() => response.end('hello'), Math.random() * 10)
   else {
     if (pathname === '/words') response.write('첫 ')
     await released
@@ -71,7 +68,7 @@ server.on('upgrade', (request: IncomingMessage, socket, head) =>
 )
 server.on('connect', (_: Http2ServerRequest, response: Http2ServerResponse) => response.writeHead(200))
 
-const scope = { handleSignals, cluster, server, webSockets, eventStreams }
+const scope = { handleSignals, cluster, server, webSockets }
 new Function(...Object.keys(scope), recipe)(...Object.values(scope))
 await once(server.listen({ port: 0, host: '127.0.0.1' }), 'listening')
 console.log(`port ${(server.address() as AddressInfo).port}`)

@@ -32,15 +32,21 @@ export class StoppingProcess {
     return Number(await this.printed(/^port (\d+)\n/m))
   }
 
-  /** A drain that has reached its deadline warns, so an empty stderr shows that nothing has held it. */
-  async assertCleanExit(): Promise<void> {
+  /** Resolves with the exit code, or with the signal that has ended the process. */
+  async exited(): Promise<number | string | null> {
     await eventually(
       () => `the exit after ${this.stdout}${this.stderr}`,
       () => this.child.exitCode !== null || this.child.signalCode !== null,
       { every: 20 },
     )
     await this.#closed
+    return this.child.exitCode ?? this.child.signalCode
+  }
+
+  /** A drain that has reached its deadline warns, so an empty stderr shows that nothing has held it. */
+  async assertCleanExit(): Promise<void> {
+    const status = await this.exited()
     assert.doesNotMatch(this.stderr, /FolkmootWarning|Error/)
-    assert.equal(this.child.exitCode, 0)
+    assert.equal(status, 0)
   }
 }
