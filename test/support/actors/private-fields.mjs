@@ -3,7 +3,7 @@
  * static method to each of their classes. This file is JavaScript because Node.js 20 loads it for the build.
  */
 
-const ACTOR_SOURCES = /(^|[\\/])src[\\/](gossip|detector|dispatch|mail|util)[\\/]/
+const ACTOR_SOURCES = /(^|[\\/])src[\\/](gossip|detector|dispatch|mail|system|util)[\\/]/
 /** These rely on the formatter: a class ends at the first brace in column 0, and its fields have two spaces. */
 const CLASS_WITHOUT_LAST_BRACE = /^(?:export )?class (?!.*\}$)[\s\S]*?^(?=\})/gm
 const PRIVATE_FIELD = /(?<=^ {2}(?:readonly )?)#\w+(?![\w(<])/gm
