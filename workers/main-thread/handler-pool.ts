@@ -1,7 +1,7 @@
 /**
- * Threads for the handlers of `cluster.handle()`. Each handler has its own piscina pool, so that
- * one that hangs does not delay others. Threads start with the first call, and exit after being
- * idle for a while. A pool never gets more calls than it has threads.
+ * Threads for the handlers of `cluster.handle()`. Each handler has its own, so that one that hangs
+ * does not delay others. Threads start with the first call, and exit after being idle for a while.
+ * A handler never makes more calls at once than it has threads.
  *
  * Piscina locates its thread file relative to its own, so it must not be bundled. It is required at
  * run time, in a way that bundlers do not recognise.
@@ -13,7 +13,7 @@ import type { Piscina } from 'piscina'
 import { type HandlerThreads, ITERABLE } from '../../src/cluster/environment.ts'
 import type { HandledEvent, HandledMessage } from '../../src/cluster/event-types.ts'
 import { HandlersUnavailable, HandlerTimeout } from '../../src/errors/errors.ts'
-import { clearTimeout, setTimeout } from '../../src/system/timers.ts'
+import { clearTimeout, queueMicrotask, setTimeout } from '../../src/system/timers.ts'
 import type { HandlerTask } from '../handler-stream-check.ts'
 import { streamCheckFile } from '../start-thread.ts'
 import { nodeOptions } from './node-options.ts'
@@ -26,6 +26,14 @@ const EMPTY_ERROR =
   'handle: the thread has reported an error without a message. Either the handler has thrown a DOMException, ' +
   'such as a timeout of fetch(), or its result cannot be cloned. ' +
   'A handler in a thread can only return data. To return a stream, use subscribe()'
+
+type Task = HandledEvent | HandledMessage | HandlerTask
+
+/** The module and the export that piscina calls. */
+interface Target {
+  readonly filename: string
+  readonly name: string
+}
 
 interface PiscinaModule {
   Piscina: typeof Piscina
@@ -56,52 +64,88 @@ export function startHandlerThreads(
   failed: (error: unknown) => void,
 ): HandlerThreads {
   const Pool = loadPiscina()
-  const pool = new Pool({
-    ...nodeOptions(true),
-    resourceLimits: { codeRangeSizeMb: MAX_CODE_MIB },
-    minThreads: 0,
-    maxThreads: threads,
-    idleTimeout: IDLE_TIMEOUT_MS,
-    // With atomics an idle thread is blocked, and so are promises that a handler did not wait for.
-    atomics: 'disabled',
-    recordTiming: false,
-  })
-  pool.on('error', failed)
+  const all = Array.from({ length: threads }, () => new HandlerThread(Pool, failed))
+  // The last one to finish is reused first, so that threads which are not needed exit.
+  const free = [...all]
+  const run = async (target: Target, task: Task, timeout: number): Promise<unknown> => {
+    const [thread] = free.splice(-1)
+    try {
+      return await thread.run(target, task, timeout)
+    } finally {
+      free.push(thread)
+    }
+  }
   let checkFile: string | undefined
   return {
     run: async (event, timeout, wantsStream) => {
       if (wantsStream) checkFile ??= streamCheckFile()
       if (wantsStream && checkFile !== undefined)
-        return runWithin(
-          pool,
-          { filename: checkFile, name: 'callHandler' },
-          { module, exportName, event },
-          timeout,
-        )
-      const result = await runWithin(pool, { filename: module, name: exportName }, event, timeout)
+        return run({ filename: checkFile, name: 'callHandler' }, { module, exportName, event }, timeout)
+      const result = await run({ filename: module, name: exportName }, event, timeout)
       // In a bundle, generators and web streams fail as they are cloned, but a Readable can arrive as a plain object.
       return wantsStream && '_readableState' in Object(result) ? ITERABLE : result
     },
-    close: () => pool.destroy(),
+    close: async () => {
+      await Promise.all(all.map((thread) => thread.close()))
+    },
   }
 }
 
-async function runWithin(
-  pool: Piscina,
-  target: { filename: string; name: string },
-  task: HandledEvent | HandledMessage | HandlerTask,
-  timeout: number,
-): Promise<unknown> {
-  const overdue = new AbortController()
-  // An abort terminates the call's thread, even in an endless loop.
-  const timer = setTimeout(() => overdue.abort(), timeout)
-  try {
-    return await pool.run(task, { ...target, signal: overdue.signal })
-  } catch (error) {
-    if (overdue.signal.aborted) throw new HandlerTimeout(timeout)
-    throw isEmptyDomException(error) ? new Error(EMPTY_ERROR) : error
-  } finally {
-    clearTimeout(timer)
+/**
+ * One thread, which runs one call at a time. If a thread cannot start, piscina keeps the call in its queue
+ * without starting another. Each thread has a pool of its own, since that tells which call to fail then.
+ */
+class HandlerThread {
+  readonly #pool: Piscina
+  #call: AbortController | undefined
+
+  constructor(Pool: typeof Piscina, failed: (error: unknown) => void) {
+    this.#pool = new Pool({
+      ...nodeOptions(true),
+      resourceLimits: { codeRangeSizeMb: MAX_CODE_MIB },
+      minThreads: 0,
+      maxThreads: 1,
+      idleTimeout: IDLE_TIMEOUT_MS,
+      // With atomics an idle thread is blocked, and so are promises that a handler did not wait for.
+      atomics: 'disabled',
+      recordTiming: false,
+    })
+    this.#pool.on('error', (error) => {
+      if (this.#isCallStranded) this.#call?.abort(error)
+      else failed(error)
+    })
+    // If the thread has ended with an error, that event follows in the same task.
+    this.#pool.on('workerDestroy', () =>
+      queueMicrotask(() => {
+        if (this.#isCallStranded)
+          this.#call?.abort(new Error('handle: the thread has exited during its start'))
+      }),
+    )
+  }
+
+  async run(target: Target, task: Task, timeout: number): Promise<unknown> {
+    const call = new AbortController()
+    this.#call = call
+    // An abort terminates the call's thread, even in an endless loop.
+    const timer = setTimeout(() => call.abort(new HandlerTimeout(timeout)), timeout)
+    try {
+      return await this.#pool.run(task, { ...target, signal: call.signal })
+    } catch (error) {
+      if (call.signal.aborted) throw call.signal.reason
+      throw isEmptyDomException(error) ? new Error(EMPTY_ERROR) : error
+    } finally {
+      clearTimeout(timer)
+      this.#call = undefined
+    }
+  }
+
+  close(): Promise<void> {
+    return this.#pool.destroy()
+  }
+
+  /** Piscina does not count a call for which a thread is starting. */
+  get #isCallStranded(): boolean {
+    return this.#pool.queueSize > 0
   }
 }
 

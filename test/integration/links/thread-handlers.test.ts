@@ -127,6 +127,19 @@ test('takes jobs, and says that it cannot stream', async (t) => {
   for (const kind of [7, 9, 10, 13]) await assert.rejects(call(kind), /the handler threw(?!.*subscribe)/)
 })
 
+test('says that it cannot stream if an asynchronous handler returns an iterable', async (t) => {
+  const [one, two] = await localPair(t)
+  two.handle('message', 'stream', { module, export: 'streamLater' })
+  const call = (kind: number) =>
+    one.request('two', 'stream', Uint8Array.of(kind), { ...PATIENT, stream: true })
+  for (const kind of [0, 1, 2, 3, 5])
+    await assert.rejects(call(kind), (error: Error) => {
+      assert.match(error.message, /can only return data. To return a stream, use subscribe/)
+      return Object(error.cause).code === 'ERR_INVALID_ARGUMENT'
+    })
+  assert.equal((await (await call(4)).next()).value.text(), 'data')
+})
+
 test('explains a response that cannot leave its thread, also without stream: true', async (t) => {
   const [one, two] = await localPair(t)
   two.handle('message', 'stream', { module, export: 'stream' })

@@ -67,3 +67,8 @@ export async function append({ payload }: HandledEvent | HandledMessage): Promis
 export function throwSubject({ subject }: HandledMessage): never {
   throw new Error(subject)
 }
+
+export async function streamLater(message: HandledMessage): Promise<unknown> {
+  await sleep(1)
+  return stream(message)
+}
