@@ -21,6 +21,8 @@ export class FakeDns {
   records: Records
   /** `truncate`: answers over UDP are empty and refer to TCP. `silent`: there are no answers. */
   behavior: 'plain' | 'truncate' | 'silent' = 'plain'
+  /** Selects the questions that are recorded, but get no answer over UDP. */
+  ignores: (question: string) => boolean = () => false
   /** The questions so far, as «name type transport». */
   readonly questions: string[] = []
   address = ''
@@ -54,7 +56,8 @@ export class FakeDns {
     const actualPort = bound !== null && typeof bound === 'object' ? bound.port : 0
     const socket = createSocket('udp4', (question, { address, port: from }) => {
       if (dns.behavior === 'silent' || !isQuery(question)) return
-      socket.send(dns.#answer(question, 'udp'), from, address)
+      const answer = dns.#answer(question, 'udp')
+      if (!dns.ignores(dns.questions[dns.questions.length - 1])) socket.send(answer, from, address)
     })
     socket.bind(actualPort, ip)
     await once(socket, 'listening')

@@ -20,7 +20,7 @@ import {
   type Machine,
   unzoned,
 } from './address-choice.ts'
-import { Dns, familiesOf } from './dns.ts'
+import { Dns, familyOf } from './dns.ts'
 import {
   type Interfaces,
   interfacesWithAddresses,
@@ -39,7 +39,7 @@ export type { Machine } from './address-choice.ts'
  * sockets that are bound to `bindIp`.
  */
 export function thisMachine(dnsServers: readonly string[] = [], bindIp = '::'): Machine {
-  const dns = new Dns(dnsServers, familiesOf(bindIp))
+  const dns = new Dns(dnsServers, familyOf(bindIp))
   return {
     interfaces: interfacesWithAddresses(),
     get unlisted() {

@@ -17,23 +17,20 @@ const MAX_ADDRESSES = 4_096
 const MAX_SEARCH_DOMAINS = 8
 /** The timeout per response in milliseconds, and the number of attempts. */
 const RESOLVER_OPTIONS = { timeout: 2_000, tries: 2 }
-/** How long to wait for the other address family once one has resolved. */
-const SECOND_FAMILY_TIMEOUT_MS = 1_000
+/** Some name servers never answer AAAA queries. After this time, IPv4 addresses are enough. */
+const AAAA_TIMEOUT_MS = 1_000
 
-type Family = 4 | 6
-const ALL_FAMILIES: readonly Family[] = [4, 6]
+const BOTH_FAMILIES = 0
+type Family = 4 | 6 | typeof BOTH_FAMILIES
 
 export class Dns {
   readonly #servers: readonly string[]
-  readonly #families: readonly Family[]
+  readonly #family: Family
 
-  /**
-   * `servers` (`ip[:port]`), if any, replace the system's resolver. Only `families` are queried:
-   * some name servers answer A queries but never AAAA, and the system waits ten seconds for both.
-   */
-  constructor(servers: readonly string[], families = ALL_FAMILIES) {
+  /** `servers` (`ip[:port]`), if any, replace the system's resolver. */
+  constructor(servers: readonly string[], family: Family = BOTH_FAMILIES) {
     this.#servers = servers
-    this.#families = families
+    this.#family = family
   }
 
   /**
@@ -78,28 +75,38 @@ export class Dns {
   }
 
   async #resolveHost(host: string, port: number): Promise<ResolvedAddress[]> {
-    const ips = await this.#resolveIps(host, this.#families).catch((error: unknown) => {
+    const ips = await this.#resolveIps(host, this.#family).catch((error: unknown) => {
       // If only the other family has addresses, they tell the caller why the name is unusable.
-      const others = ALL_FAMILIES.filter((family) => !this.#families.includes(family))
-      if (others.length === 0 || !isMissing(error)) throw error
-      return this.#resolveIps(host, others).catch(() => Promise.reject(error))
+      if (this.#family === BOTH_FAMILIES || !isMissing(error)) throw error
+      return this.#ask(host, this.#family === 4 ? 6 : 4).catch(() => Promise.reject(error))
     })
     return ips.map((ip) => ({ ip, port }))
   }
 
-  /** The addresses of these families. One that does not respond delays the other by a second. */
-  async #resolveIps(host: string, families: readonly Family[]): Promise<string[]> {
-    const found = new Map<Family, string[]>()
-    const questions = families.map(async (family) => found.set(family, await this.#ask(host, family)))
-    await Promise.any(questions).catch(() => questions[0])
-    await Promise.race([Promise.allSettled(questions), sleep(SECOND_FAMILY_TIMEOUT_MS, { ref: false })])
-    return families.flatMap((family) => found.get(family) ?? [])
+  /**
+   * Both families are looked up in one call, which ends at the first search domain that has the name. A
+   * lookup of the family that the name lacks would continue through domains outside the cluster. If
+   * their server is down, it would occupy one of the two threads that libuv has for all lookups.
+   */
+  async #resolveIps(host: string, family: Family): Promise<string[]> {
+    const answer = this.#ask(host, family)
+    if (family !== BOTH_FAMILIES) return answer
+    const inTime = await Promise.race([answer, sleep(AAAA_TIMEOUT_MS, { ref: false })])
+    return inTime ?? Promise.any([answer, this.#ask(host, 4)]).catch(() => answer)
   }
 
+  /** IPv4 addresses come first. */
   async #ask(host: string, family: Family): Promise<string[]> {
-    if (this.#servers.length === 0)
-      return (await lookup(host, { all: true, family })).map(({ address }) => address)
-    return family === 4 ? this.#resolver().resolve4(host) : this.#resolver().resolve6(host)
+    if (this.#servers.length === 0) {
+      const found = await lookup(host, { all: true, family })
+      return found.sort((a, b) => a.family - b.family).map(({ address }) => address)
+    }
+    if (family === 4) return this.#resolver().resolve4(host)
+    if (family === 6) return this.#resolver().resolve6(host)
+    const [four, six] = [this.#ask(host, 4), this.#ask(host, 6)]
+    const ips = await Promise.all([four.catch(() => []), six.catch(() => [])])
+    // Without any address, the caller gets the error of the first query.
+    return ips.flat().length > 0 ? ips.flat() : four
   }
 
   #resolver(): Resolver {
@@ -126,8 +133,8 @@ function isMissing(error: unknown): boolean {
   return code === 'ENOTFOUND' || code === 'ENODATA'
 }
 
-/** The families of the addresses that sockets bound to `ip` can reach. */
-export function familiesOf(ip: string): readonly Family[] {
-  if (ip === '::') return ALL_FAMILIES
-  return [ip.includes(':') ? 6 : 4]
+/** The family of the addresses that sockets bound to `ip` can reach. */
+export function familyOf(ip: string): Family {
+  if (ip === '::') return BOTH_FAMILIES
+  return ip.includes(':') ? 6 : 4
 }

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
-import { Dns, familiesOf } from '../../../../workers/network/dns.ts'
+import { Dns, familyOf } from '../../../../workers/network/dns.ts'
 import { modulePath } from '../../../support/checkout.ts'
 import { FakeDns } from '../../../support/fake-dns.ts'
 import { folderOf } from '../../../support/local.ts'
@@ -69,11 +69,19 @@ test('asks for addresses of the wanted families, and for the other only if there
   const dns = await FakeDns.start(t, {
     ips: { 'both.example.org': ['10.0.0.1', 'fd00::1'], 'six.example.org': ['fd00::6'] },
   })
-  const names = new Dns([dns.address], familiesOf('0.0.0.0'))
+  const names = new Dns([dns.address], familyOf('0.0.0.0'))
   assert.deepEqual(await names.find('both.example.org'), [{ ip: '10.0.0.1', port: 0 }])
   assert.deepEqual(dns.questions.splice(0), ['both.example.org A udp'])
   assert.deepEqual(await names.find('six.example.org'), [{ ip: 'fd00::6', port: 0 }])
   await assert.rejects(names.find('none.example.org'), { code: 'ENOTFOUND' })
+})
+
+test('returns the IPv4 addresses if AAAA queries get no answer', async (t) => {
+  const dns = await FakeDns.start(t, { ips: { 'seed.example.org': ['10.0.0.1', 'fd00::1'] } })
+  dns.ignores = (question) => question.includes(' AAAA ')
+  assert.deepEqual(await new Dns([dns.address]).find('seed.example.org'), [{ ip: '10.0.0.1', port: 0 }])
+  // The second query for IPv4 alone has ended the wait.
+  assert.deepEqual(dns.questions.filter((question) => question.includes(' A ')).length, 2)
 })
 
 test("uses the system's resolver without name servers", async () => {
