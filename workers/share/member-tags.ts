@@ -1,10 +1,13 @@
 /** Keeps the tags of a shared member equal to those that follow from its processes. */
 
-import { BroadcastTimeout } from '../../src/errors/errors.ts'
+import { BroadcastTimeout, TagsTooLarge } from '../../src/errors/errors.ts'
 import { type SerializedError, serializeError } from '../../src/errors/serialize.ts'
 import type { Reply } from '../../src/mail/actor.ts'
 import type { TagChange } from '../../src/mail/commands.ts'
+import { maxTagsBytes } from '../../src/options/encryption.ts'
+import type { Settings } from '../../src/options/options.ts'
 import { DRAIN_TAG } from '../../src/options/reserved-tags.ts'
+import { encodeTags } from '../../src/wire/tags.ts'
 import type { TagsSet } from './mail.ts'
 import type { ShareProcesses, Tags } from './processes.ts'
 
@@ -16,10 +19,17 @@ export type Done = (reply: Reply<unknown>) => void
 export class MemberTags {
   readonly #processes: ShareProcesses
   readonly #set: (tags: Tags, done: Done) => void
+  readonly #settings: Settings
   #published: Tags
 
   /** `published`: the current tags of the member. `set` changes them. */
-  constructor(processes: ShareProcesses, published: Tags, set: (tags: Tags, done: Done) => void) {
+  constructor(
+    settings: Settings,
+    processes: ShareProcesses,
+    published: Tags,
+    set: (tags: Tags, done: Done) => void,
+  ) {
+    this.#settings = settings
     this.#processes = processes
     this.#published = published
     this.#set = set
@@ -75,8 +85,13 @@ export class MemberTags {
   }
 
   #publish(done: Done): void {
+    const tags = this.#processes.tags()
+    const { length } = encodeTags(tags, this.#settings.protocolVersion)
+    const limit = maxTagsBytes(this.#settings)
+    // Gossip would refuse them too, but later. Taking them back then would undo the changes in between.
+    if (length > limit) return done({ ok: false, error: serializeError(new TagsTooLarge(length, limit)) })
     const before = this.#published
-    this.#published = this.#processes.tags()
+    this.#published = tags
     this.#set(this.#published, (result) => {
       if (isRefusal(result)) this.#published = before
       done(result)
