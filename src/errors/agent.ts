@@ -35,7 +35,8 @@ const CODES: readonly (readonly [reason: RegExp, code: string])[] = [
   [/Feature not supported/, 'ERR_FEATURE_NOT_SUPPORTED'],
   [/after Leave or Shutdown/, 'ERR_CLUSTER_LEFT'],
   [/a pattern that RE2 does not read/, 'ERR_INVALID_ARGUMENT'],
-  [/Failed to (join|resolve) /, 'ERR_JOIN_FAILED'],
+  // Since memberlist 0.5.4, errors begin with a small letter.
+  [/[Ff]ailed to (join|resolve) /, 'ERR_JOIN_FAILED'],
 ]
 
 /**

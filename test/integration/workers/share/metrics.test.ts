@@ -49,3 +49,16 @@ test('adds up the work of separate members, but not their views of the cluster',
   const samples = [ALIVE, 'folkmoot_event_time\\{', 'folkmoot_connection\\{', 'serf_events_total\\{']
   assert.deepEqual(samples.map(valueIn), [2, 2, 0, 2])
 })
+
+test('marks only sums as such on the registered metrics, which a registry keeps after a worker has ended', async (t) => {
+  const registry = new Registry()
+  const cluster = await startLocal(t, { share: folderOf(t, 'share-'), nodeName: 'host' })
+  await registerMetrics(cluster, registry)
+  const registered = new Map(registry.getMetricsAsArray().map(({ name, aggregator }) => [name, aggregator]))
+  const scraped = await registry.getMetricsAsJSON()
+  assert.deepEqual(
+    [...registered.values()],
+    scraped.map(({ aggregator }) => aggregator),
+  )
+  assert.equal(registered.get('folkmoot_connection'), 'first')
+})
