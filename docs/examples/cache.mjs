@@ -59,6 +59,7 @@ function load(key) {
 
 // The handler serves any key, even if this member sees another owner. So requests never loop.
 cluster.subscribe('get', (message) => load(message.text()))
+cluster.subscribe('forget', (message) => entries.delete(message.text()))
 cluster.on('user-event', (event) => event.name === 'invalidate' && entries.delete(event.text()))
 // A writer can crash between its write and its event. Any key may be affected, whichever members are named.
 cluster.on('resync', () => entries.clear())
@@ -80,6 +81,12 @@ async function put(key, value) {
   await database.write(key, value)
   // Unlike publish(), a user event also reaches members that are partitioned right now.
   await cluster.userEvent('invalidate', key)
+  // The client's next read can overtake that event, so wait until the owner has dropped the key.
+  try {
+    await cluster.request(cluster.owner(key, { tags }), 'forget', key, { timeout: 1_000 })
+  } catch {
+    // The write has succeeded, and the event follows when the owner responds again.
+  }
 }
 
 const server = createServer(async (request, response) => {
