@@ -97,6 +97,26 @@ test('gathers messages longer in a long burst', () => {
   for (let i = 0; i < 3; i++) assert.equal(hear(lastAt + 1_000 + 6 * i), before + 3 + i, 'a new burst')
 })
 
+test('ends a long burst at a new query or a response, but not at an event or a duplicate', () => {
+  for (const [type, isRepeated, delay] of [
+    [SERF.query, false, 5],
+    [SERF.queryResponse, false, 5],
+    [SERF.query, true, BURST_BATCH_DELAY_MS],
+    [SERF.userEvent, false, BURST_BATCH_DELAY_MS],
+  ] as const) {
+    const { queue, wake } = queueOf(10_000)
+    const hear = (...bytes: number[]) => queue.add('others', Uint8Array.from(bytes), 0, bytes.length)
+    if (isRepeated) hear(MESSAGE.user, type, 1)
+    for (let i = 0; i <= LONG_BURST_BATCHES; i++) {
+      hear(9, SERF.query)
+      wake(10 * i)
+    }
+    hear(9, SERF.query)
+    hear(MESSAGE.user, type, 1)
+    assert.equal(queue.wakeAt, 10 * LONG_BURST_BATCHES + delay, `type ${type}`)
+  }
+})
+
 test('drops messages while gossip is behind', () => {
   const { told, counters, queue, wake } = queueOf(10, 10)
   queue.add('alive', Uint8Array.of(4, 1), 0, 2)

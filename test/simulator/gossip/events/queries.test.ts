@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { CALM } from '../../../../src/simulator/network.ts'
+import type { SimulatedNode } from '../../../../src/simulator/node/node.ts'
 import { World } from '../../../../src/simulator/world.ts'
 import { utf8 } from '../../../support/text.ts'
 
@@ -52,4 +53,53 @@ test('waits for a dying member until it is declared dead', () => {
   const took = world.runUntil(() => query.ended !== undefined, 10 * MINUTE)
   assert.ok(took < 5 * MINUTE, `${took} ms`)
   assert.deepEqual([query.ended?.how, query.ended?.silent], ['answered', [dying.name]])
+})
+
+/** Runs one query after another, and returns the time and the number of responses of each. */
+function loop(world: World, count: number, options: { relayFactor?: number } = {}) {
+  return Array.from({ length: count }, (_, i) => {
+    const query = world.nodes[0].queries.ask({ name: `q${i}`, timeout: 6_000, ...options })
+    const ms = world.runUntilEvery(1, () => query.ended !== undefined, 10_000)
+    return { ms, responses: query.answers.length }
+  })
+}
+
+for (const count of [3, 7])
+  test(`one query after another among ${count} members waits for no gossip tick`, () => {
+    const queries = loop(answering(3, count, 0), 100)
+    const slowest = Math.max(...queries.map(({ ms }) => ms))
+    assert.ok(slowest < 20, `${slowest} ms`)
+    assert.deepEqual(new Set(queries.map(({ responses }) => responses)), new Set([count]))
+  })
+
+test('one query after another reaches every member once, although a fifth of packets is lost', () => {
+  for (let seed = 1; seed <= 4; seed++) {
+    const world = answering(seed, 7, 0.2)
+    loop(world, 30)
+    world.run(5_000)
+    assert.equal(world.transitions.filter(({ kind }) => kind === 'query').length, 7 * 30, `seed ${seed}`)
+  }
+})
+
+test('one query after another gets past a broken path by gossip and relays', () => {
+  const world = answering(5, 5, 0)
+  const [asking, far] = world.nodes
+  world.split([asking], [far])
+  const queries = loop(world, 30, { relayFactor: 4 })
+  assert.deepEqual(new Set(queries.map(({ responses }) => responses)), new Set([5]))
+})
+
+test('a query reaches a newcomer that its sender does not list yet', () => {
+  const world = answering(6, 4, 0)
+  const [asking, seed] = world.nodes
+  loop(world, 20)
+  const newcomer = world.startOne()
+  world.join(newcomer, seed)
+  const isListedBy = (node: SimulatedNode) => world.historyOf(node, newcomer).length > 0
+  world.runUntilEvery(0.05, () => isListedBy(seed), MINUTE)
+  assert.equal(isListedBy(asking), false)
+  asking.queries.ask({ name: 'late', timeout: 6_000 })
+  world.run(6_000)
+  const receivers = world.transitions.filter(({ kind, name }) => kind === 'query' && name === 'late')
+  assert.deepEqual(receivers.map(({ observer }) => observer).sort(), ['n1', 'n2', 'n3', 'n4', 'n5'])
 })
