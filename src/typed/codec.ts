@@ -1,3 +1,5 @@
+import { EXACT_CODECS } from './exact-values.ts'
+
 /** Turns values into payloads and back. `undefined` becomes an empty payload without a codec. */
 export interface Codec {
   /** Throws for a value that it cannot encode. */
@@ -16,3 +18,5 @@ export const JSON_CODEC: Codec = {
   },
   decode: (payload) => JSON.parse(UTF8.decode(payload)),
 }
+
+EXACT_CODECS.set(JSON_CODEC, { keepsText: () => true, keepsDates: false })

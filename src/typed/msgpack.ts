@@ -6,6 +6,9 @@
 import { Packr } from 'msgpackr'
 import { assertWithinLimits, PlainDecoder } from '../wire/msgpack/plain-decoder.ts'
 import type { Codec } from './codec.ts'
+import { EXACT_CODECS } from './exact-values.ts'
+
+const BYTE_ORDER_MARK = 0xfeff
 
 const packr = new Packr({
   useRecords: false,
@@ -31,6 +34,12 @@ export const msgpack: Codec = {
   decode: (payload) => decoder.decode(payload),
 }
 
+EXACT_CODECS.set(msgpack, {
+  // msgpackr drops the byte order mark of a long string.
+  keepsText: (text) => text.isWellFormed() && text.charCodeAt(0) !== BYTE_ORDER_MARK,
+  keepsDates: true,
+})
+
 /**
  * Converts the value to types that every library supports. As in JSON, undefined properties are
  * omitted, and `toJSON` is called.
@@ -42,11 +51,17 @@ function plain(value: unknown): unknown {
   // For other arrays msgpackr would write old bytes of its buffer.
   if (ArrayBuffer.isView(value) || value instanceof ArrayBuffer)
     throw new TypeError('MessagePack encodes bytes only from a Uint8Array')
-  if (Array.isArray(value) || value instanceof Set) return Array.from(value, plain)
+  if (Array.isArray(value) || value instanceof Set) return [...value].map(plain)
   if ('toJSON' in value && typeof value.toJSON === 'function') return plain(value.toJSON())
-  const properties = value instanceof Map ? [...value] : Object.entries(value)
-  const present = properties.filter(([, inner]) => inner !== undefined)
-  return Object.fromEntries(present.map(([name, inner]) => [name, plain(inner)]))
+  // A spread keeps the object's shape, which is several times faster than a list of its entries.
+  const copy: Record<string, unknown> = value instanceof Map ? Object.fromEntries(value) : { ...value }
+  for (const name of Object.keys(copy)) {
+    const inner = copy[name]
+    const converted = plain(inner)
+    if (inner === undefined) delete copy[name]
+    else if (converted !== inner) copy[name] = converted
+  }
+  return copy
 }
 
 /**
