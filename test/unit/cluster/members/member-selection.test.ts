@@ -1,7 +1,8 @@
 /** The caches of member filters, and the changes of owners. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { MemberSelection } from '../../../../src/cluster/members/member-selection.ts'
+import type { MemberFilter } from '../../../../src/cluster/event-types.ts'
+import { keyOf, MemberSelection } from '../../../../src/cluster/members/member-selection.ts'
 import { OwnerChanges } from '../../../../src/cluster/members/owner-changes.ts'
 import { InvalidArgument } from '../../../../src/errors/errors.ts'
 import type { Member } from '../../../../src/mail/member.ts'
@@ -39,6 +40,33 @@ test('tests only the members that have changed, also after a look-up by name', (
     assert.equal(selection.select(members, { status: 'alive' }).length, members.length)
     assert.equal(tested, expected)
   }
+})
+
+test('gives filters the same key only if they are equal, whichever came before', () => {
+  const filters: MemberFilter[] = [
+    {},
+    { name: 'a' },
+    { status: 'alive' },
+    { ready: true },
+    { ready: false },
+    { tags: { role: 'web' } },
+    { tags: { role: 'db' } },
+    { tags: { zone: 'web' } },
+    { tags: { role: undefined } },
+    { tags: { role: 'web', zone: 'a' } },
+  ]
+  for (const one of filters)
+    for (const other of filters) assert.equal(keyOf(one) === keyOf(structuredClone(other)), one === other)
+  keyOf({ tags: { role: 'web' } })
+  assert.equal(keyOf({ tags: Object.create({ role: 'web' }) }), keyOf({}), 'inherited tags do not count')
+})
+
+test('notices that the caller has changed its filter', () => {
+  const members = ['web', 'db'].map((role) => ({ ...memberRecord(role), tags: { role } }))
+  const [selection, filter] = [new MemberSelection(), { tags: { role: 'web' } }]
+  assert.deepEqual(selection.select(members, filter), [members[0]])
+  filter.tags.role = 'db'
+  assert.deepEqual(selection.select(members, filter), [members[1]])
 })
 
 test('rejects a filter that no member can match', () => {

@@ -5,6 +5,7 @@ import { ownerOf, ownersOf as rankedOwners } from '../../../../src/cluster/membe
 import { Cluster } from '../../../../src/index.ts'
 import type { Member } from '../../../../src/mail/member.ts'
 import { eventually } from '../../../support/eventually.ts'
+import fc from '../../../support/fast-check.ts'
 import { memberRecord } from '../../../support/member-record.ts'
 
 const members = Array.from({ length: 10 }, (_, i) => memberRecord(`web-${i}`))
@@ -19,6 +20,65 @@ test('gives known keys the same owners in every version', () => {
   )
   // These owners were computed by another implementation, in another language.
   assert.deepEqual(known, ['bert', 'cleo', 'bert', 'cleo', 'Zoë', 'bert'])
+})
+
+/** The score as the header of `owner.ts` defines it. */
+function scoreOf(name: string, key: string): number {
+  let hash = 0x811c9dc5
+  for (const byte of Buffer.from(`${name}\0${key}`)) hash = Math.imul(hash ^ byte, 0x01000193)
+  hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b)
+  hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35)
+  return (hash ^ (hash >>> 16)) >>> 0
+}
+
+function namesByScore(key: string, list: readonly { name: string }[]): string[] {
+  return list
+    .map(({ name }) => ({ name, score: scoreOf(name, key) }))
+    .sort((a, b) => b.score - a.score || (a.name < b.name ? -1 : 1))
+    .map(({ name }) => name)
+}
+
+const listOf = (count: number, prefix = 'web') =>
+  Array.from({ length: count }, (_, i) => ({ name: `${prefix}-${i}` }))
+
+test('ranks any key among any number of members by the defined score', () => {
+  const lists = [1, 2, 5, 31, 32, 129, 600].flatMap((count) => [listOf(count), listOf(count, '서버')])
+  const anyKey = fc.oneof(
+    fc.string(),
+    fc.string({ unit: 'binary' }),
+    fc.constantFrom('__proto__', 'constructor', '7', '07', '\ud800', '\u0080', '\u007f'),
+    fc.tuple(fc.constantFrom('k', '열'), fc.integer({ min: 126, max: 500 })).map(([one, n]) => one.repeat(n)),
+  )
+  fc.assert(
+    fc.property(fc.constantFrom(...lists), anyKey, fc.constantFrom(1, 3, 128, 129), (list, key, count) => {
+      const expected = namesByScore(key, list)
+      assert.equal(ownerOf(key, list)?.name, expected[0])
+      assert.deepEqual(
+        rankedOwners(key, count, list).map(({ name }) => name),
+        expected.slice(0, count),
+      )
+      assert.equal(ownerOf(key, list)?.name, expected[0], 'the second time')
+    }),
+    { numRuns: 400 },
+  )
+})
+
+test('computes the owner of a short key again only after 4,096 other keys', (t) => {
+  const list = listOf(32)
+  const encode = t.mock.method(TextEncoder.prototype, 'encodeInto')
+  const isComputed = (key: string, among = list) => {
+    encode.mock.resetCalls()
+    ownerOf(key, among)
+    return encode.mock.callCount() > 0
+  }
+  assert.equal(isComputed('열쇠'), true)
+  for (let i = 1; i < 4_096; i++) ownerOf(keys[i], list)
+  assert.equal(isComputed('열쇠'), false)
+  assert.equal(isComputed('열쇠', [...list]), true, 'in a new list')
+  ownerOf('one more', list)
+  assert.equal(isComputed('열쇠'), true)
+  const long = '열'.repeat(129)
+  assert.deepEqual([isComputed(long), isComputed(long)], [true, true])
 })
 
 test('ignores the order of the candidates', () => {
@@ -59,6 +119,7 @@ test('ranks members with equal scores by name', () => {
   // These names have the same FNV-1a hash, and so the same score for every key.
   const tied = ['liquid', 'costarring'].map((name) => memberRecord(name))
   assert.equal(ownerOf('a', tied)?.name, 'costarring')
+  assert.equal(ownerOf('a', tied.toReversed())?.name, 'costarring')
   assert.deepEqual(rankedOwners('a', 1, tied), [tied[1]])
   assert.deepEqual(rankedOwners('a', 2, tied), tied.toReversed())
 })
