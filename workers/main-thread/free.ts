@@ -4,7 +4,7 @@
  */
 import { MessageChannel, type MessagePort } from 'node:worker_threads'
 
-const MIN_FREED_BYTES = 16 * 1024
+const MIN_FREED_BYTES = 2 * 1024
 
 /** A message to a closed port is dropped, together with the buffers that it transfers. */
 let closedPort: MessagePort | undefined

@@ -142,8 +142,11 @@ export class FrameReader {
       frame.isBorrowed = true
       return frame
     }
-    if (isForApplication && mayBeText(bytes, start, length) && this.#reads.takesText())
+    if (isForApplication && mayBeText(bytes, start, length) && this.#reads.takesText()) {
       frame.text = textOf(bytes, start, length)
+      // A third of all compressed or encrypted payloads begin like text.
+      if (frame.text === undefined) this.#reads.asBytes += 1
+    }
     if (frame.text !== undefined) {
       frame.textBytes = length
       frame.reads = this.#reads

@@ -8,7 +8,7 @@ const SAMPLED_PAYLOADS = 8
 const PAYLOADS_PER_ROUND = 512
 
 export class PayloadReads {
-  /** How many string payloads of this round were then read as bytes. */
+  /** How many payloads of this round were decoded in vain: they were binary, or were then read as bytes. */
   asBytes = 0
   #payloads = 0
   #prefersText = true

@@ -276,15 +276,16 @@ test('grants an offered queue once, also beside a grant that has yet to be sent'
   )
 })
 
-test('a write frees the memory of a part above 16 KiB, but not that of a message', () => {
-  for (const [type, cost, isFreed] of [
-    [FRAME.part, 16 * KiB + 1, true],
-    [FRAME.part, 16 * KiB, false],
-    [FRAME.message, 16 * KiB + 1, false],
+test('a write frees the memory of each frame with more than 2 KiB', () => {
+  for (const [type, bytes, isFreed] of [
+    [FRAME.part, 2 * KiB + 1, true],
+    [FRAME.part, 2 * KiB, false],
+    [FRAME.message, 2 * KiB + 1, true],
+    [FRAME.response, 64 * KiB, true],
   ] as const) {
-    const item = new Outgoing(encodeFrame(type, 1, '', new Uint8Array(cost - FRAME_COST_BYTES)), 't')
+    const item = new Outgoing(encodeFrame(type, 1, '', new Uint8Array(bytes)), 't')
     const batch = new Batch(MiB)
     queued(item).outbox.take(batch, () => undefined)
-    assert.equal(batch.finishedLarge.includes(item), isFreed)
+    assert.equal(batch.toFree.includes(item), isFreed)
   }
 })

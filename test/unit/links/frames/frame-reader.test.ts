@@ -160,14 +160,14 @@ for (const [name, change] of Object.entries<(mail: Extract<FromRelay, { type: 'l
     assert.equal(resultOf(await world.outcome(a.request('b', 't'))), 'unreachable')
   })
 
-test('frees the records that it has read, and those that no socket holds', async () => {
+test('frees a sent frame, the records that it has read, and those that no socket holds', async () => {
   let freed = 0
   const world = new LinkWorld()
   world.environment.free = (buffers) => {
     freed += buffers.filter(({ length }) => length >= 20_000).length
   }
   const [a] = [world.add('a', WITH_KEY), world.add('b', WITH_KEY)]
-  for (const expected of [2, 3]) {
+  for (const expected of [3, 5]) {
     void a.publish('t', Buffer.alloc(20_000), 'b')
     await world.run(200)
     world.connections[0].isBackedUp = true

@@ -35,7 +35,7 @@ function reading() {
     reader.read(encodeFrame(type, 0, topic, payload))
     return frames[frames.length - 1]
   }
-  return { reader, read, memory }
+  return { reader, read, memory, frames }
 }
 
 test('gives text and empty buffers of their own only to the application', () => {
@@ -84,6 +84,17 @@ test('offers the text of a payload until its bytes are read, and counts that onc
   assert.equal(LinkPayload.textOf(message), undefined)
   assert.equal(LinkPayload.textOf(fake<Message>({})), undefined)
   assert.equal(frame.reads?.asBytes, 1)
+})
+
+test('stops decoding binary payloads that begin with a letter', (t) => {
+  const { reader, frames } = reading()
+  const payload = Uint8Array.of(0x50, 0xff, 0xfe)
+  const encoded = encodeFrame(FRAME.message, 0, 't', payload)
+  const decode = t.mock.method(encoded, 'toString')
+  for (let i = 0; i < 100; i++) reader.read(encoded)
+  assert.deepEqual(frames.at(-1)?.payload, payload)
+  const attempts = decode.mock.calls.filter((call) => call.arguments[1] === payloadStart(encoded))
+  assert.equal(attempts.length, 8)
 })
 
 test('encodes a topic of 255 bytes, and leaves out a longer one', () => {

@@ -288,11 +288,17 @@ test('reports a gap if the link breaks inside the last fragment of a message', a
   assert.deepEqual(b.log, ['lost'])
 })
 
-test('frees a large message only when no queue and no socket needs it', async () => {
-  for (const how of ['blocked', 'backed up', 'backed up and failed']) {
+test('frees a message only when no queue and no socket needs it', async () => {
+  for (const [how, bytes] of [
+    ['blocked', 2 * MiB],
+    ['backed up', 5_000],
+    ['backed up', 30_000],
+    ['backed up', 100_000],
+    ['backed up and failed', 2 * MiB],
+  ] as const) {
     const { world, a, b } = await pair()
     const c = world.add('c')
-    const text = 'x'.repeat(how === 'backed up' ? 100_000 : 2 * MiB)
+    const text = 'x'.repeat(bytes)
     for (const one of [a, b, c])
       one.subscribe('news', (message) => one.log.push(String(message.text() === text)))
     await world.run(10)

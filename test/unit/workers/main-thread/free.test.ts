@@ -3,10 +3,10 @@ import { test } from 'node:test'
 import { free } from '../../../../workers/main-thread/free.ts'
 
 test('detaches large whole buffers, and leaves small ones and views alone', () => {
-  const views = [new Uint8Array(65_536), new Uint8Array(100), new Uint8Array(65_537).subarray(1)]
+  const views = [new Uint8Array(2_048), new Uint8Array(2_047), new Uint8Array(65_537).subarray(1)]
   free(views)
   assert.deepEqual(
     views.map(({ length }) => length),
-    [0, 100, 65_536],
+    [0, 2_047, 65_536],
   )
 })
