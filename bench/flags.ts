@@ -10,6 +10,7 @@ export interface Plan {
   steps: { section: Section; settings: Settings; seconds: number }[]
   isOverview: boolean
   isQuick: boolean
+  isMarkdown: boolean
   folder: string
   baseline: Report | undefined
 }
@@ -36,6 +37,7 @@ To find the size that this machine carries: npm run bench -- --only sweep
   --quick               runs at tiny sizes, only to show that the sections work
   --out FOLDER          for report.html, report.json and the plots (default bench/results/local).
                         The report there keeps the results of other sections
+  --markdown            prints the tables as Markdown
   --compare FILE        prints the changes since the report.json of another run
   --rows ROW,...        measures only these rows of a section
   --systems SYSTEM,...  measures only these systems. bench/README.md lists rows and systems
@@ -71,6 +73,7 @@ export function readPlan(): Plan {
     only: { type: 'string' },
     quick: { type: 'boolean', default: false },
     out: { type: 'string', default: join(import.meta.dirname, '..', '..', 'bench', 'results', 'local') },
+    markdown: { type: 'boolean', default: false },
     compare: { type: 'string' },
     rows: { type: 'string' },
     systems: { type: 'string' },
@@ -101,7 +104,7 @@ export function readPlan(): Plan {
       partitionMs: numberOf('partition', 1_000),
     }
     const baseline = flags.compare === undefined ? undefined : readReport(flags.compare)
-    const plan = { isOverview, isQuick: flags.quick, folder: flags.out, baseline }
+    const plan = { isOverview, isQuick: flags.quick, isMarkdown: flags.markdown, folder: flags.out, baseline }
     // The sweep finds the limit of the machine by itself.
     if (flags.only?.split(',').some((name) => sectionOf(name).name === 'large') ?? true)
       for (const members of given.members ?? []) checkCapacity(members)

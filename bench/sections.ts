@@ -63,6 +63,13 @@ export const SECTIONS: readonly Section[] = [
     load: () => import('./sections/messaging.ts'),
   },
   {
+    name: 'wide',
+    about: 'every feature beside its cheapest alternative',
+    minutes: 7,
+    uses: ['Redis', 'NATS', 'serf', 'Go'],
+    load: () => import('./sections/wide.ts'),
+  },
+  {
     name: 'overload',
     about: 'goodput at up to ten times the capacity',
     minutes: 21,
@@ -171,13 +178,6 @@ export const SECTIONS: readonly Section[] = [
     minutes: 2,
     needs: ['Redis'],
     load: () => import('./sections/tail-latency.ts'),
-  },
-  {
-    name: 'socket-io',
-    about: 'the Socket.IO adapter beside the Redis adapter',
-    minutes: 1,
-    needs: ['Redis'],
-    load: () => import('./sections/socket-io.ts'),
   },
   {
     name: 'presence',

@@ -215,14 +215,6 @@ const functions = {
       if (received === count) expected.resolve()
     })
   },
-
-  /** Awaits user events of 64 bytes one after another, and returns their number. */
-  async sendEvents(durationMs: number): Promise<number> {
-    const endsAt = performance.now() + durationMs
-    let count = 0
-    for (; performance.now() < endsAt; count++) await client.userEvent?.(String(Math.random()).padEnd(64))
-    return count
-  },
 }
 
 export type BenchFunctions = typeof functions

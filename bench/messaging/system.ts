@@ -13,6 +13,11 @@ import type { BenchFunctions, Content } from './program.ts'
 
 export const LOOPBACK: Machine = { namespace: '', ip: HOST }
 
+/** The URL of the previous release, or of the built checkout that `BASELINE` names. */
+export function previousLibrary(): string {
+  return pathToFileURL(`${process.env.BASELINE ?? releasedFolder(PREVIOUS_RELEASE)}/lib/index.js`).href
+}
+
 export interface AddedProcess {
   readonly calls: Calls<BenchFunctions>
   /** Lets the process end by itself, so that it can write a profile. */
@@ -83,10 +88,7 @@ export class System {
       ...nodeFlags,
     ]
     const env = { ...process.env }
-    if (isRelease(this.name))
-      env.FOLKMOOT_LIBRARY = pathToFileURL(
-        `${env.BASELINE ?? releasedFolder(PREVIOUS_RELEASE)}/lib/index.js`,
-      ).href
+    if (isRelease(this.name)) env.FOLKMOOT_LIBRARY = previousLibrary()
     const options = { execPath, execArgv, env, serialization: 'advanced' } as const
     const child = fork(new URL('./program.js', import.meta.url), options)
     killAtExit(child)

@@ -130,7 +130,6 @@ export const WORKLOADS = {
     content: 'payload',
     run: requests(64),
   },
-  bytes: { ...PAIR, title: '64 requests in flight, with bytes', content: SMALL_BYTES, run: requests(64) },
   large: {
     ...PAIR,
     title: 'Requests of 1 MB, 4 in flight',
@@ -144,14 +143,6 @@ export const WORKLOADS = {
     systems: PUBLISHERS,
     processes: 3,
     content: 'json()',
-    run: publish,
-  },
-  'publish-bytes': {
-    ...PAIR,
-    title: 'Published bytes, two subscribers',
-    systems: PUBLISHERS,
-    processes: 3,
-    content: SMALL_BYTES,
     run: publish,
   },
   'high-latency': {
@@ -179,13 +170,6 @@ export const WORKLOADS = {
     },
   },
   ping: { ...LONE_MEMBER, title: 'A lone member acknowledges one ping at a time', run: ping },
-  event: {
-    ...LONE_MEMBER,
-    title: 'A lone member awaits each userEvent()',
-    run: async ({ processes: [sender] }, durationMs) => ({
-      operations: await sender.call('sendEvents', durationMs),
-    }),
-  },
 } satisfies Record<string, Workload>
 
 export type WorkloadName = keyof typeof WORKLOADS

@@ -4,7 +4,7 @@ import type { Cluster } from 'folkmoot'
 import type { Presence } from 'folkmoot/presence'
 import { createClient } from 'redis'
 import { Fifo } from '../../src/util/fifo.ts'
-import { PackedCluster, packedPresence } from '../../test/support/measured/packed.ts'
+import { PackedCluster, packed } from '../../test/support/measured/packed.ts'
 import { serveCalls } from '../../test/support/processes/child-process.ts'
 import { heldBytes, mainThreadTime } from '../../test/support/processes/process-cost.ts'
 
@@ -53,7 +53,7 @@ function add(at?: number): void {
 }
 
 async function onFolkmoot(): Promise<Store> {
-  const opened = await (await packedPresence()).presence<User>(cluster, 'online')
+  const opened = await (await packed('presence')).presence<User>(cluster, 'online')
   online = opened.on('change', ({ added }) => {
     for (const { value } of added) onAdded(value)
     changedAt = performance.now()
@@ -92,7 +92,7 @@ const functions = {
     if (system === 'Redis') return port
     const seeds = port === 0 ? [] : [`${HOST}:${port}`]
     cluster = await PackedCluster.create({ nodeName, bind: `${HOST}:0`, seeds })
-    await Promise.all([cluster.waitForJoin(), packedPresence()])
+    await Promise.all([cluster.waitForJoin(), packed('presence')])
     return cluster.localMember().port
   },
 

@@ -9,7 +9,6 @@ import { EventQueue, emptyDelivery } from '../../src/cluster/events/event-queue.
 import { DeliveredMembers } from '../../src/cluster/members/delivered-members.ts'
 import { MemberSelection } from '../../src/cluster/members/member-selection.ts'
 import { Mirror } from '../../src/cluster/members/mirror.ts'
-import { ownerOf, ownersOf } from '../../src/cluster/members/owner.ts'
 import { SeenEvents } from '../../src/gossip/events/event-buffer.ts'
 import { SuspicionTimers } from '../../src/gossip/membership/suspicion.ts'
 import type { SeenEvent } from '../../src/mail/event-records.ts'
@@ -62,8 +61,6 @@ export function mirrors(bench: Bench): void {
     return mirror.members()
   })
   bench.add('member(name) of 10,000', () => mirror.member('member-005000'))
-  bench.add('owner() among 10,000', () => ownerOf('user:12345', mirror.members()))
-  bench.add('owners(), 3 of 10,000', () => ownersOf('user:12345', 3, mirror.members()))
   const growing = mirrorOf(events)
   const selection = new MemberSelection()
   bench.add('members({ ready: true }) of 10,000, after a join', () => {

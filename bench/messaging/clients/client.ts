@@ -46,7 +46,6 @@ export interface Client {
   request(to: number, payload: Outgoing, topic?: 'lookup'): Promise<Incoming>
   /** Returns a promise if the client has backpressure. */
   publish?(payload: Outgoing): Promise<void> | undefined
-  userEvent?(payload: string): Promise<unknown>
   instance?: Instance
 }
 

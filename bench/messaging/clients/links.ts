@@ -30,7 +30,6 @@ export function links(security: 'plain' | 'keys'): Open {
       request: (to, payload, topic) =>
         cluster.request(names[to], topic ?? 'request', payload, REQUEST_OPTIONS),
       publish: (payload) => cluster.publish('message', payload),
-      userEvent: (payload) => cluster.userEvent('deploy', payload),
       instance: {
         enter: (running) => join(running, running.length + 1),
         warmUp: () => cluster.warmUp(),

@@ -1,8 +1,10 @@
+import { fileURLToPath } from 'node:url'
+
 /**
  * The library as users install it. Its single file starts faster than the compiled modules.
  * `npm run bench` builds it first. `FOLKMOOT_LIBRARY` is the URL of another version.
  */
-const LIBRARY = new URL(process.env.FOLKMOOT_LIBRARY ?? '../../../../lib/index.js', import.meta.url)
+export const LIBRARY = new URL(process.env.FOLKMOOT_LIBRARY ?? '../../../../lib/index.js', import.meta.url)
 
 const library: typeof import('folkmoot') = await import(LIBRARY.href)
 
@@ -20,11 +22,22 @@ export async function packedSimulate(): Promise<typeof import('folkmoot/simulato
   return simulator.simulate
 }
 
-/** `folkmoot/socket.io`, which loads `socket.io-adapter`. */
-export function packedSocketIo(): Promise<typeof import('folkmoot/socket.io')> {
-  return import(new URL('socket.io.js', LIBRARY).href)
+interface Modules {
+  index: typeof import('folkmoot')
+  client: typeof import('folkmoot/client')
+  msgpack: typeof import('folkmoot/msgpack')
+  opentelemetry: typeof import('folkmoot/opentelemetry')
+  presence: typeof import('folkmoot/presence')
+  'socket.io': typeof import('folkmoot/socket.io')
+  'metrics/prometheus': typeof import('folkmoot/metrics/prometheus')
 }
 
-export function packedPresence(): Promise<typeof import('folkmoot/presence')> {
-  return import(new URL('presence.js', LIBRARY).href)
+/** An entry point of the same build. */
+export function packed<Name extends keyof Modules>(name: Name): Promise<Modules[Name]> {
+  return import(new URL(`${name}.js`, LIBRARY).href)
+}
+
+/** The command `folkmoot` of a build. */
+export function packedCommand(library = LIBRARY): string[] {
+  return [process.execPath, fileURLToPath(new URL('folkmoot.js', library))]
 }

@@ -64,15 +64,17 @@ export class SerfLibraryProcess implements EmbeddedMember {
     this.#answers = answers
   }
 
-  /** `prints`: whether its events come as `output`. */
+  /** `prints`: whether its events come as `output`. `key` is an encryption key in base64. */
   static async start(
     name: string,
     ip = freshIp(),
     prints: 'silent' | 'prints its events' = 'silent',
+    key = '',
   ): Promise<SerfLibraryProcess> {
     const program = await goProgram('main.go')
     const hasOutput = prints === 'prints its events'
-    const child = spawn(program, [name, ip, ...(hasOutput ? ['prints-its-events'] : [])])
+    const env = { ...process.env, GOSSIP_KEY: key }
+    const child = spawn(program, [name, ip, ...(hasOutput ? ['prints-its-events'] : [])], { env })
     if (!hasOutput) child.stderr.pipe(process.stderr)
     killAtExit(child)
     const member = new SerfLibraryProcess(name, ip, child, createInterface({ input: child.stdout }))

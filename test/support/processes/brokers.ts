@@ -1,15 +1,17 @@
 /** Servers of NATS and Redis on loopback. Debian's packages are `nats-server` and `redis-server`. */
-import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process'
+import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
+import { writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
-import { devNull, tmpdir } from 'node:os'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { temporaryFolder } from '../local.ts'
+import { createCertificate } from '../servers/certificates.ts'
 import { killAtExit } from './child-process.ts'
 
 export const HOST = '127.0.0.1'
 
-export type BrokerName = 'NATS' | 'JetStream' | 'Redis' | 'Redis+TLS'
+export type BrokerName = 'NATS' | 'NATS+TLS' | 'JetStream' | 'Redis' | 'Redis+TLS'
 
 interface Broker {
   command: string
@@ -32,31 +34,36 @@ const NATS: Broker = {
 
 const BROKERS: Readonly<Record<BrokerName, Broker>> = {
   NATS,
+  'NATS+TLS': { ...NATS, args: (port) => [...NATS.args(port), '-c', natsTlsConfiguration()] },
   JetStream: {
     ...NATS,
     args: (port) => [...NATS.args(port), '-js', '-sd', temporaryFolder('folkmoot-nats-')],
   },
   Redis: REDIS,
-  'Redis+TLS': { ...REDIS, args: (port) => [...REDIS.args('0'), '--tls-port', port, ...certificateArgs()] },
+  'Redis+TLS': { ...REDIS, args: (port) => [...REDIS.args('0'), '--tls-port', port, ...redisTlsArgs()] },
 }
 
-/** Makes a self-signed certificate for Redis. */
-function certificateArgs(): string[] {
-  const directory = temporaryFolder('folkmoot-redis-')
-  const [key, certificate] = [join(directory, 'key.pem'), join(directory, 'certificate.pem')]
-  const request = [
-    'req',
-    '-config',
-    devNull,
-    '-x509',
-    '-newkey',
-    'ed25519',
-    '-nodes',
-    '-subj',
-    '/CN=localhost',
-  ]
-  execFileSync('openssl', [...request, '-keyout', key, '-out', certificate], { stdio: 'ignore' })
-  return ['--tls-key-file', key, '--tls-cert-file', certificate, '--tls-auth-clients', 'no']
+/** Writes a self-signed certificate, and returns the paths. */
+function certificateFiles(): { folder: string; key: string; cert: string } {
+  const folder = temporaryFolder('folkmoot-broker-')
+  const paths = { folder, key: join(folder, 'key.pem'), cert: join(folder, 'certificate.pem') }
+  const { key, cert } = createCertificate('broker')
+  writeFileSync(paths.key, key)
+  writeFileSync(paths.cert, cert)
+  return paths
+}
+
+function redisTlsArgs(): string[] {
+  const { key, cert } = certificateFiles()
+  return ['--tls-key-file', key, '--tls-cert-file', cert, '--tls-auth-clients', 'no']
+}
+
+/** Only a file can raise the size of a payload above 1 MiB. */
+function natsTlsConfiguration(): string {
+  const { folder, key, cert } = certificateFiles()
+  const path = join(folder, 'nats.conf')
+  writeFileSync(path, `max_payload: 32MB\ntls { key_file: "${key}", cert_file: "${cert}" }\n`)
+  return path
 }
 
 export function isBroker(name: string): name is BrokerName {
@@ -87,7 +94,7 @@ export async function startBroker(name: BrokerName): Promise<{ child: ChildProce
   })
 }
 
-async function unusedPort(): Promise<number> {
+export async function unusedPort(): Promise<number> {
   const server = createServer()
   await once(server.listen(0, HOST), 'listening')
   const address = server.address()

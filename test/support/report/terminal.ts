@@ -23,6 +23,17 @@ export function showTable(table: Table): string {
   return `${[table.title, ...body, table.note].filter(Boolean).join('\n')}\n`
 }
 
+export function markdownTable(table: Table): string {
+  const columns = columnsOf(table)
+  const lines = [
+    columns,
+    columns.map((column) => (isTextColumn(table, column) ? '---' : '---:')),
+    ...table.rows.map((row) => columns.map((column) => formatCell(row[column] ?? ''))),
+  ]
+  const body = lines.map((cells) => `| ${cells.join(' | ')} |`).join('\n')
+  return `${[`### ${table.title}`, body, table.note].filter(Boolean).join('\n\n')}\n`
+}
+
 /** The main figures of all sections, without their ranges. */
 export function summaryTable({ results, size }: Report): Table {
   const rows = results
