@@ -4,7 +4,8 @@
  */
 import { MessageChannel, type MessagePort } from 'node:worker_threads'
 
-const MIN_FREED_BYTES = 2 * 1024
+/** Without `transfer()`, freeing a smaller buffer costs more than it saves. */
+const MIN_FREED_BYTES = ('transfer' in ArrayBuffer.prototype ? 2 : 16) * 1024
 
 /** A message to a closed port is dropped, together with the buffers that it transfers. */
 let closedPort: MessagePort | undefined
