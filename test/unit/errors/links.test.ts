@@ -6,5 +6,5 @@ import { RequestFailed } from '../../../src/errors/links.ts'
 for (const reason of ['no-links', 'no-subscriber'] as const)
   test(`names the tag filter for ${reason}`, () => {
     const { message } = new RequestFailed({ member: 'agent', topic: 'get' }, reason, false)
-    assert.match(message, /\{ tags \} to owner\(\) or pick\(\)/)
+    assert.match(message, /\{ tags \} of owner\(\) or pick\(\)/)
   })
