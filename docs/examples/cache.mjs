@@ -102,6 +102,5 @@ const server = createServer(async (request, response) => {
   }
 })
 
-await cluster.waitForJoin()
 handleSignals(cluster, { server })
 server.listen(Number(PORT), HOST, () => console.log(`${NAME} is ready at http://${HOST}:${PORT}`))

@@ -60,7 +60,6 @@ async function schedule() {
   for (; !isStopping; await sleep(Math.min(PERIOD_MS / 10, 1_000))) await runIfDue()
 }
 
-await cluster.waitForJoin()
 await synchronize()
 const scheduler = schedule()
 

@@ -30,9 +30,7 @@ const MOVING = { isMoving: true }
  * @param {(state: State, command: Command) => Result} options.apply Reads or changes a state on its
  *   owner. It must be synchronous, because the state could move during an `await`.
  */
-export async function ownedState(cluster, { topic, tags, create, apply }) {
-  // Until the join, this member would own every key.
-  await cluster.waitForJoin()
+export function ownedState(cluster, { topic, tags, create, apply }) {
   const localName = cluster.localMember().name
   /** @type {Map<string, State>} */
   const states = new Map()

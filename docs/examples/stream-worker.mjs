@@ -34,5 +34,4 @@ async function* answer(prompt, signal) {
 cluster.subscribe('answer', (message) => answer(message.text(), message.signal), { concurrency: 2 })
 // The deadline is longer than the gateway's timeout, so a drain cuts off no job.
 handleSignals(cluster, { drain: { deadline: 110_000 } })
-await cluster.waitForJoin()
 console.log(`${NAME} is ready`)

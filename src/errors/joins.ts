@@ -27,8 +27,8 @@ export class JoinRefused extends FolkmootError {
   /** The outcome of each seed. */
   readonly outcomes: readonly SeedOutcome[]
 
-  constructor(reason: Refusal, detail: string, outcomes: readonly SeedOutcome[]) {
-    super('ERR_JOIN_REFUSED', `the join was refused (${REFUSALS[reason]}): ${printableLine(detail)}`)
+  constructor(reason: Refusal, detail: string, outcomes: readonly SeedOutcome[], ending = '') {
+    super('ERR_JOIN_REFUSED', `the join was refused (${REFUSALS[reason]}): ${printableLine(detail, ending)}`)
     this.reason = reason
     this.detail = detail
     this.outcomes = outcomes
@@ -97,6 +97,11 @@ export interface SeedOutcome {
    * @internal
    */
   otherProtocol?: 'answered' | 'silent'
+  /**
+   * Set if the seed has several addresses, and `refusal` does not hold for all of them.
+   * @internal
+   */
+  isPartlyRefused?: boolean
 }
 
 /**

@@ -24,6 +24,22 @@ export function unreachedError(outcomes: SeedOutcome[], keyringFile: string): Fo
   return new JoinRefused(reason, seedErrors(outcomes) + hint, outcomes)
 }
 
+/** `label` is only a guess, which also fits a proxy without a backend, and `busy` passes. */
+export function isDefinite({ refusal }: SeedRefusal): boolean {
+  return refusal !== undefined && refusal !== 'label' && refusal !== 'busy'
+}
+
+/**
+ * Whether the error keeps a member from starting. While a seed is only absent, the one that refuses may
+ * belong to another cluster, and a service whose instances all gave up could never start again.
+ */
+export function isFinalRefusal(error: unknown): boolean {
+  if (!(error instanceof JoinRefused)) return false
+  if (error.reason === 'name') return true
+  const others = error.outcomes.filter(({ own, addresses }) => !own || addresses.length > 1)
+  return others.every((outcome) => isDefinite(outcome) && !outcome.isPartlyRefused)
+}
+
 /**
  * Whether the cluster has refused this member. A seed may close the connection without a response because
  * it is a proxy without a backend, or comes from a stale DNS answer. So that counts only if the application

@@ -71,7 +71,7 @@ export interface RejoinSettings {
    * is reported.
    */
   reportsFirstJoin: boolean
-  /** Whether events from before the first join are delivered. */
+  /** Whether a later `join()` can still ask for the old events that a peer's state has brought first. */
   firstEvents: 'deliver' | 'ignore'
   /** First wait while alone; it doubles with every try. */
   minInterval: number
@@ -104,8 +104,8 @@ export interface SeedOptions {
   /**
    * Members to join at startup and after a partition, as `[name/]host[:port]`. Use the same list on
    * every host: a member skips its own address, and the first member waits for the others.
-   * `create()` does not wait for the join, but `waitForJoin()` does. A refusal is logged and
-   * emitted as `join-refused`.
+   * `create()` waits for the first attempt to join. A refusal for which it does not reject is logged
+   * and emitted as `join-refused`.
    */
   seeds?: readonly Seed[] | undefined
   /**
@@ -117,7 +117,7 @@ export interface SeedOptions {
   /**
    * Ignores user events from before the first join. Events missed during a partition are delivered
    * either way.
-   * @default true with `seeds`, false with `join()`
+   * @default true
    */
   ignoreOldEvents?: boolean | undefined
   /**

@@ -65,10 +65,14 @@ test('answers equal queries that two members send at the same time', async (t) =
   for (const { answers } of results) assert.equal(answers.length, 3)
 })
 
-test('delivers the equal events that a program sends at each start', async (t) => {
-  const program = (cluster: Cluster, { name }: { name: string }) => cluster.userEvent('started', name)
-  const sim = await simulation(t, { nodes: 3, program })
-  const [restarted, observer] = sim.nodes
+test('delivers the equal events that a program sends before each join', async (t) => {
+  let seed: string | undefined
+  const program = (cluster: Cluster, { name }: { name: string }) =>
+    Promise.all([cluster.userEvent('started', name), seed && cluster.join([seed])])
+  const sim = await simulation(t, { nodes: 1, pool: 'apart', program })
+  const [observer] = sim.nodes
+  seed = observer.address
+  const [restarted] = await sim.start(2)
   await sim.advance('10s')
   const received: string[] = []
   observer.cluster.on('user-event', (event) => received.push(`${event.text()} at ${event.lamportTime}`))

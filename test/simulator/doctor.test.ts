@@ -27,7 +27,8 @@ const ipOf = ({ address }: SimulatedProcess) => address.split(':')[0]
 async function joinWith(t: TestContext, options: ClusterOptions) {
   const sim = await start(t, { nodes: 1, pool: 'apart' })
   const [first] = sim.nodes
-  const [newcomer] = await sim.start(1, { seeds: [first.address], ...options })
+  // Without a seed that is down, `create()` would reject for a refusal.
+  const [newcomer] = await sim.start(1, { seeds: [first.address, NOBODY], ...options })
   await sim.advance('15s')
   return { sim, first, newcomer }
 }

@@ -149,8 +149,8 @@ test('counts the uptime of a restarted process from its start', async (t) => {
   await sim.nodes[1].restart()
   await sim.advance('1s')
   assert.equal(uptimes.length, 3)
-  // A process needs a moment from its start to its program.
-  for (const uptime of uptimes) assert.ok(uptime >= 0.5 && uptime < 1, String(uptime))
+  // A process needs a moment from its start to its program, which follows the join.
+  for (const uptime of uptimes) assert.ok(uptime >= 0.5 && uptime < 2, String(uptime))
 })
 
 /** Node has `Temporal` from version 26 on. temporal.full.test.ts runs this file there. */

@@ -14,7 +14,7 @@
  */
 
 import type { SeedOutcome } from '../../errors/joins.ts'
-import { type SeedRefusal, weightOf } from '../../mail/join-refusals.ts'
+import { isDefinite, type SeedRefusal, weightOf } from '../../mail/join-refusals.ts'
 import type { LocalNode } from '../../mail/local-node.ts'
 import type { ResolvedAddress } from '../../mail/mail.ts'
 import type { Settings } from '../../options/options.ts'
@@ -97,6 +97,8 @@ interface Dial {
   isOtherProtocol: boolean
   /** The member has reported that it is busy. */
   isBusy: boolean
+  /** The member has refused the join, for a reason that a retry does not change. */
+  hasRefused: boolean
   /** A live member is listed at the address. `pinged`: it gets a push/pull after all if no ack comes. */
   member: 'unknown' | 'live' | 'pinged'
   state: 'queued' | 'open' | 'reached' | 'failed' | 'skipped'
@@ -369,6 +371,7 @@ export class SeedDialer {
       hasAcked: false,
       isOtherProtocol: false,
       isBusy: false,
+      hasRefused: false,
       member: 'unknown',
       state: 'queued',
     }
@@ -527,6 +530,7 @@ export class SeedDialer {
 
   #fail(join: Join, dial: Dial, error: string, refusal: SeedRefusal = {}): void {
     dial.state = 'failed'
+    dial.hasRefused = isDefinite(refusal)
     join.request.failed?.(dial.outcomes[0].seed, dial.address)
     const { ip, port } = dial.address
     const tries = dial.attempts > 1 ? ` (${dial.attempts} tries)` : ''
@@ -574,9 +578,11 @@ function isNeedless({ request, isDone }: Join, { state, member, outcomes }: Dial
   return !request.countsSeeds || isDone || outcomes.every(({ reached }) => reached)
 }
 
-function outcomesOf({ outcomes, errors }: Join): SeedOutcome[] {
+function outcomesOf({ outcomes, errors, dials }: Join): SeedOutcome[] {
+  const unrefused = new Set([...dials.values()].flatMap((dial) => (dial.hasRefused ? [] : dial.outcomes)))
   return outcomes.map((outcome) => ({
     ...outcome,
+    ...(isDefinite(outcome) && unrefused.has(outcome) && { isPartlyRefused: true }),
     addresses: [...outcome.addresses],
     error: outcome.reached ? '' : (errors.get(outcome)?.join('; ') ?? 'no answer yet'),
   }))

@@ -66,7 +66,6 @@ export class SimulatedActors implements Actors {
   readonly #schedule: Schedule
   readonly #random: Random
   #lastAt = 0
-  #joinWaitsHeld: Promise<void> | undefined
   #shutdown: Promise<void> | undefined
 
   constructor(node: SimulatedNode, thread: SimulatedMainThread, schedule: Schedule, random: Random) {
@@ -76,17 +75,7 @@ export class SimulatedActors implements Actors {
     this.#random = random
   }
 
-  /** Keeps the commands of `waitForJoin()` from gossip until the promise resolves. */
-  holdJoinWaits(until: Promise<void> | undefined): void {
-    this.#joinWaitsHeld = until?.then(() => {
-      this.#joinWaitsHeld = undefined
-    })
-  }
-
   ask(command: Command): Promise<Reply<unknown>> {
-    const held = command.type === 'wait-for-join' ? this.#joinWaitsHeld : undefined
-    if (held !== undefined)
-      return new Promise((resolve) => held.then(() => this.#thread.run(() => resolve(this.ask(command)))))
     if (command.type === 'leave') this.#node.mayLeave = true
     const { detector, gossip, dispatch } = this.#node.mailboxes
     return new Promise((resolve) => {

@@ -81,7 +81,8 @@ describe('readiness', { concurrency: 4 }, () => {
 
   for (const how of ['seeds', 'join()']) {
     test(`is false after a refusal with ${how}, until it has joined`, async (t) => {
-      const seeds = [addressOf(await startLocal(t, { nodeName: 'seed', ...keyed(1) }))]
+      // Without a seed that is down, `create()` would reject.
+      const seeds = [addressOf(await startLocal(t, { nodeName: 'seed', ...keyed(1) })), `${freshIp()}:7946`]
       const cluster = await startLocal(t, { nodeName: 'new', ...keyed(2), ...(how === 'seeds' && { seeds }) })
       await assert.rejects(how === 'seeds' ? cluster.waitForJoin() : cluster.join(seeds), { reason: 'key' })
       const probe = await probeOf(t, cluster)

@@ -147,16 +147,8 @@ test('warns without a logger when no seed responds, and when a join is refused',
     ...mainThread,
     sleep: (milliseconds: number, signal?: AbortSignal) => mainThread.sleep(milliseconds / 20, signal),
     showWarning: (message: string) => warnings.push(message),
-    // Members of one name stand for separate processes here.
-    noteMember: () => false,
   }
-  // A refused member that loses the vote for its name would shut down, with a further warning.
-  const common: ClusterOptions = {
-    bind: '127.0.0.1:0',
-    ...LOAD_TOLERANT,
-    threads: 'none',
-    nameConflictResolution: false,
-  }
+  const common: ClusterOptions = { bind: '127.0.0.1:0', ...LOAD_TOLERANT, threads: 'none' }
   const create = async (options: ClusterOptions) => {
     const cluster = await Cluster.createOn(hasty, { ...common, ...options })
     t.after(() => cluster.shutdown())
@@ -167,9 +159,11 @@ test('warns without a logger when no seed responds, and when a join is refused',
   await eventually('a warning', () => warnings.length > 0)
   assert.match(warnings.splice(0).join(), /^lost: seeds: no other member answers yet.*127\.0\.0\.1:1/)
   const heard: string[] = []
-  const attentive = await create({ nodeName: 'one', seeds: [addressOf(one)] })
+  // Without a seed that is down, `create()` would reject.
+  const refused = { encryptionKeys: [Buffer.alloc(32, 1)], seeds: [addressOf(one), '127.0.0.1:1'] }
+  const attentive = await create({ ...refused, nodeName: 'attentive' })
   attentive.on('join-refused', ({ reason }) => heard.push(reason))
-  await create({ nodeName: 'one', seeds: [addressOf(one)] })
+  await create({ ...refused, nodeName: 'refused' })
   await eventually('a refusal', () => heard.length > 0 && warnings.length > 0)
   const joined = await create({ nodeName: 'two', seeds: [addressOf(one)] })
   await joined.waitFor({}, 2)
@@ -177,7 +171,7 @@ test('warns without a logger when no seed responds, and when a join is refused',
   await create({ nodeName: 'last', seeds: ['127.0.0.1:1'] })
   await eventually('the last warning', () => warnings.some((warning) => warning.startsWith('last: ')))
   assert.equal(warnings.length, 2, warnings.join('\n'))
-  assert.match(warnings[0], /^one: seeds: the join was refused \(the name is taken\)/)
+  assert.match(warnings[0], /^refused: seeds: the join was refused \(probably the keys differ/)
 })
 
 for (const [options, remedy] of [

@@ -67,7 +67,8 @@ for (const [framing, options] of Object.entries(FRAMINGS))
       test(`names the cause if a seed is a port of ${protocol}`, async (t) => {
         const seeds = [`127.0.0.1:${await portOf(t, createServer())}`]
         const { warnings, logger } = keptWarnings()
-        const cluster = await member(t, { ...options, seeds, logger })
+        // Without a seed that is down, `create()` would reject.
+        const cluster = await member(t, { ...options, seeds: [...seeds, '127.0.0.1:1'], logger })
         await assert.rejects(cluster.waitForJoin(), {
           code: 'ERR_JOIN_REFUSED',
           reason: 'other',

@@ -30,13 +30,6 @@ function warned() {
 
 for (const { title, ours, theirs, reason, line } of [
   {
-    title: 'a name that is taken',
-    ours: { nodeName: 'one', nameConflictResolution: false },
-    theirs: { nodeName: 'one' },
-    reason: 'name',
-    line: /the join was refused \(the name is taken\): our name "one" is taken by the member at/,
-  },
-  {
     title: 'another key',
     ours: { nodeName: 'two', encryptionKeys: [KEYS[0]] },
     theirs: { nodeName: 'one', encryptionKeys: [KEYS[1]] },
@@ -54,7 +47,9 @@ for (const { title, ours, theirs, reason, line } of [
   test(`reports once that the join was refused for ${title}`, async (t) => {
     const one = await member(t, theirs)
     const { warnings, logger } = warned()
-    const two = await member(t, { ...ours, seeds: [addressOf(one)], rejoin: { minInterval: 50 }, logger })
+    // Without a seed that is down, `create()` would reject.
+    const seeds = [addressOf(one), `${freshIp()}:7946`]
+    const two = await member(t, { ...ours, seeds, rejoin: { minInterval: 50 }, logger })
     const [refusal] = await once(two, 'join-refused')
     assert.equal(refusal.reason, reason)
     assert.equal(refusal.outcomes[0].seed, addressOf(one))
@@ -62,13 +57,19 @@ for (const { title, ours, theirs, reason, line } of [
     await eventually('it is logged', () => refusals().length === 1)
     let more = 0
     two.on('join-refused', () => more++)
-    await eventually(
-      'it is tried again',
-      async () => (await two.stats()).gossip['folkmoot.rejoin.tries'] > 2 || reason === 'name',
-    )
+    await eventually('it is tried again', async () => (await two.stats()).gossip['folkmoot.rejoin.tries'] > 2)
     assert.deepEqual([more, refusals().length], [0, 1])
   })
 }
+
+test('rejects for a name that is taken, also without a vote', async (t) => {
+  const one = await member(t, { nodeName: 'one' })
+  const options = { nodeName: 'one', nameConflictResolution: false, seeds: [addressOf(one)] }
+  await assert.rejects(member(t, { ...options, logger: warned().logger }), {
+    reason: 'name',
+    message: /the join was refused \(the name is taken\): our name "one" is taken by the member at/,
+  })
+})
 
 // Lists in environment variables often look like this.
 test('accepts a list that is empty or has blanks', async (t) => {
@@ -149,13 +150,12 @@ test('marks replayed events for every kind of listener', async (t) => {
     told.push(value, replayed),
   )
   const events = two.events({ types: ['user-event'] })
-  // Old events are delivered by default.
-  await two.join([addressOf(one)])
+  await two.join([addressOf(one)], { ignoreOldEvents: false })
   const { value: event } = await events.next()
   assert.deepEqual([event.name, event.replayed], ['deploy', true])
   await eventually('all have heard it', () => told.length === 3)
   assert.deepEqual(told, [true, 1, true])
-  const three = await member(t, { nodeName: 'three', ignoreOldEvents: true })
+  const three = await member(t, { nodeName: 'three' })
   const received: string[] = []
   three.on('user-event', ({ payload, replayed }) => received.push(`${textOf(payload)} ${replayed}`))
   await three.join([addressOf(one)])

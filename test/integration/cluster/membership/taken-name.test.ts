@@ -1,4 +1,4 @@
-/** `waitForJoin()` of a member whose name the seed lists at another address. */
+/** `create()` of a member whose name the seed lists at another address. */
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { addressOf } from '../../../support/local.ts'
@@ -16,8 +16,7 @@ async function scene(t: TestContext) {
 
 test('rejects while the owner of the name runs', async (t) => {
   const { start } = await scene(t)
-  const twin = await start()
-  await assert.rejects(twin.waitForJoin(), { code: 'ERR_JOIN_REFUSED', reason: 'name' })
+  await assert.rejects(start(), { code: 'ERR_JOIN_REFUSED', reason: 'name' })
 })
 
 test('resolves with joined for the successor of a process that has ended', async (t) => {

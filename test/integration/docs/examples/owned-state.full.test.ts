@@ -35,7 +35,7 @@ const keysOf = (length: number) => Array.from({ length }, (_, i) => `key-${i}`)
 
 /** Three instances that keep a counter for each key, beside another service and a starting instance. */
 async function counting(t: TestContext) {
-  const services = new Map<string, Promise<Counters>>()
+  const services = new Map<string, Counters>()
   const bystanders = [{ role: 'billing' }, { ...tags, starting: 'true' }]
   const sim = await simulate({
     seed: SEED,
@@ -56,11 +56,11 @@ async function counting(t: TestContext) {
   type Node = (typeof nodes)[number]
   const serviceOf = ({ name }: Node) => services.get(name) ?? assert.fail(name)
   async function add(node: Node, keys: string[], amount: number): Promise<number[]> {
-    const { ask } = await serviceOf(node)
+    const { ask } = serviceOf(node)
     return Promise.all(keys.map(async (key) => (await ask(key, amount)).count))
   }
   async function drain(node: Node): Promise<void> {
-    const { how } = await node.cluster.drain({ until: (await serviceOf(node)).handOver })
+    const { how } = await node.cluster.drain({ until: serviceOf(node).handOver })
     assert.equal(how, 'done')
   }
   const counts = async (node: Node, keys: string[]) => [...new Set(await sim.settled(add(node, keys, 0)))]

@@ -35,9 +35,9 @@ const JOINING: Record<string, (seeds: string[], silent: string) => NonNullable<C
 for (const [title, seedsOf] of Object.entries(JOINING)) {
   test(`resolves with joined and the whole member list for ${title}`, async (t) => {
     const { sim, members, seeds, silent, start } = await scene(t)
+    const startedAt = sim.now
     const cluster = await start({ seeds: seedsOf(seeds, silent) })
     const { name } = cluster.localMember()
-    const startedAt = sim.now
     const seen = cluster.waitForJoin().then((outcome) => ({
       outcome,
       connection: cluster.connection,
@@ -63,12 +63,11 @@ test('resolves with alone without seeds, and when no seed responds', async (t) =
 
 test('resolves with joined when a peer joins while the only seed is silent', async (t) => {
   const { sim, members, silent, start } = await scene(t)
-  const cluster = await start({ seeds: [silent] })
   const startedAt = sim.now
-  const outcome = cluster.waitForJoin()
-  void members[0].cluster.join([cluster.localMember().address])
-  assert.equal(await sim.settled(outcome), 'joined')
+  setTimeout(() => members[0].cluster.join([sim.nodes[4].address]), 100)
+  const cluster = await start({ seeds: [silent] })
   assert.ok(sim.now - startedAt < 2_000)
+  assert.equal(await sim.settled(cluster.waitForJoin()), 'joined')
   assert.equal(cluster.memberCount, 4)
 })
 
@@ -81,8 +80,8 @@ test('rejects when the seeds refuse this member', async (t) => {
 
 test('resolves with alone within 5 s when seeds drop packets, and joins them later', async (t) => {
   const { sim, silent, start } = await scene(t)
-  const cluster = await start({ seeds: [silent] })
   const startedAt = sim.now
+  const cluster = await start({ seeds: [silent] })
   assert.equal(await sim.settled(cluster.waitForJoin()), 'alone')
   assert.ok(sim.now - startedAt < 5_000, `${sim.now - startedAt} ms`)
   sim.nodes[0].resume()
@@ -107,9 +106,8 @@ test('rejects for a wrong key, also beside seeds that are silent or have another
   const { address } = (await start(keyed(1))).localMember()
   sim.names.set('members.test', [seeds[0], silent, address])
   for (const others of [['members.test'], [seeds[0], address]]) {
-    const cluster = await start({ seeds: others, ...keyed(2) })
-    cluster.on('join-refused', () => undefined)
     const startedAt = sim.now
+    const cluster = await start({ seeds: others, ...keyed(2) })
     await assert.rejects(sim.settled(cluster.waitForJoin()), { code: 'ERR_JOIN_REFUSED', reason: 'key' })
     assert.ok(sim.now - startedAt < 5_000)
   }
