@@ -22,21 +22,20 @@ export function abandonedWork(readers: readonly MessageReader[], stopped: readon
   ]
 }
 
-/** The received messages and events that a shutdown would discard now. */
-export function unhandledMessages({ links, handlers }: Components): string[] {
+/** The messages and events that a shutdown discards at once, before it waits for the published ones. */
+export function abandonedMessages({ links, handlers }: Components): string[] {
   return [
     ...phrase('messages that were waiting for handlers of', links.receiver.inbox.behindTopics.map(quote)),
     ...phrase('calls of handlers in threads of', handlers.namesWithMessages.map(quote)),
+    ...(links.memory.backlog.bytes > 0 ? ['broadcasts of Socket.IO'] : []),
   ]
 }
 
-/** The published messages that a shutdown would discard now. Without a leave, the subscribers report those. */
-export function unsentMessages({ links }: Components, hasLeft: boolean): string[] {
+/** The published messages that a shutdown would discard now. */
+export function unsentMessages({ links }: Components): string[] {
   const queues = links.sender.peers.filter(({ mayReceive, ledger }) => mayReceive && ledger.hasQueuedMessages)
-  return [
-    ...phrase('messages that were queued for', hasLeft ? queues.map(({ name }) => quote(name)) : []),
-    ...(links.memory.backlog.bytes > 0 ? ['broadcasts of Socket.IO'] : []),
-  ]
+  const names = queues.map(({ name }) => quote(name))
+  return phrase('messages that were queued for', names)
 }
 
 export function describeRunningLoops(readers: readonly MessageReader[]): string {

@@ -253,7 +253,7 @@ test('rejects an aborted join with the reason of its signal', async (t) => {
   })
 })
 
-test('leaves and shuts down at the end of an await using block', async (t) => {
+test('drains and shuts down at the end of an await using block', async (t) => {
   const one = await start(t, { nodeName: 'one', threads: 'none' })
   {
     await using two = await Cluster.create({
