@@ -127,7 +127,7 @@ export interface PublishOptions extends MemberFilter {
 export interface JoinOptions {
   /**
    * Ignores user events from before the join.
-   * @default the cluster's `ignoreOldEvents` option, or false
+   * @default the cluster's `ignoreOldEvents` option, or true
    */
   ignoreOldEvents?: boolean | undefined
   /** Cancels the join. Members that were already reached stay in the list. */

@@ -125,12 +125,9 @@ export class Rejoin {
     return this.#wasJoined || !this.#hasSeeds || this.#isOnlySeed ? 'isolated' : 'joining'
   }
 
-  /**
-   * What a rejoin does with old user events. This also applies to a `join()` without
-   * `ignoreOldEvents`, if the cluster's option is true.
-   */
+  /** What a rejoin does with old user events, and so does a `join()` without `ignoreOldEvents`. */
   get oldEvents(): OldEvents {
-    if (this.#settings.firstEvents === 'deliver' || this.#isRestarted) return 'deliver'
+    if (!this.#context.settings.ignoreOldEvents || this.#isRestarted) return 'deliver'
     // After the first join, missed events are delivered. Events from before it stay ignored.
     return this.#wasJoined || this.#context.members.aliveCount > 1 ? 'unasked' : 'ignore'
   }
