@@ -31,6 +31,7 @@ interface DatedEntry extends HistoryEntry {
 export class ClusterView {
   readonly log: EventLog
   readonly #self: string
+  readonly #since: number
   readonly #members = new Map<string, MemberRecord>()
   /** The first member that suspected another one, since it was last alive. */
   readonly #accusers = new Map<string, string>()
@@ -38,8 +39,9 @@ export class ClusterView {
   readonly #suspects = new Set<string>()
   #lastEntry: DatedEntry | undefined
 
-  constructor(self: string, epoch: string) {
+  constructor(self: string, epoch: string, since: number) {
     this.#self = self
+    this.#since = since
     this.log = new EventLog(epoch)
   }
 
@@ -53,7 +55,8 @@ export class ClusterView {
   }
 
   snapshot(now: number): SnapshotRecord {
-    return { self: this.#self, now, members: this.members(), events: this.log.newest(MAX_SNAPSHOT_EVENTS) }
+    const events = this.log.newest(MAX_SNAPSHOT_EVENTS)
+    return { self: this.#self, now, since: this.#since, members: this.members(), events }
   }
 
   /** Applies an event of the cluster. `now` is the wall clock. */
@@ -106,20 +109,25 @@ export class ClusterView {
     const member = this.#members.get(name)
     // Events have the time of a change. Changes without an event have it in the history.
     if (type === undefined && member !== undefined && (isFirst || member.changedAt === null))
-      this.#members.set(name, { ...member, changedAt: at })
+      this.#members.set(name, {
+        ...member,
+        changedAt: at,
+        isFirstSighting: change === 'alive' && member.changedAt === null,
+      })
   }
 
   #replace(members: readonly Member[]): void {
     const before = new Map(this.#members)
     this.#members.clear()
     for (const member of members) {
-      this.#members.set(member.name, recordOf(member, before.get(member.name)?.changedAt ?? null))
+      const { changedAt = null, isFirstSighting = false } = before.get(member.name) ?? {}
+      this.#members.set(member.name, recordOf(member, changedAt, isFirstSighting))
     }
     this.log.interrupt()
   }
 
   #change({ type, members }: MemberEvent, now: number): void {
-    const records = members.map((member) => recordOf(member, now))
+    const records = members.map((member) => recordOf(member, now, !this.#members.has(member.name)))
     const readiness = type === 'member-update' ? this.#readinessChange(records) : {}
     for (const record of records) {
       if (type === 'member-reap') this.#members.delete(record.name)
@@ -152,10 +160,10 @@ function isSame(entry: DatedEntry, other: DatedEntry | undefined): boolean {
   )
 }
 
-function recordOf(member: Member, changedAt: number | null): MemberRecord {
+function recordOf(member: Member, changedAt: number | null, isFirstSighting: boolean): MemberRecord {
   const { name, address, port, status, tags, incarnation, delegate, protocol } = member
   const versions = { serf: delegate, memberlist: protocol }
-  return { name, address, port, status, tags, incarnation, versions, changedAt }
+  return { name, address, port, status, tags, incarnation, versions, changedAt, isFirstSighting }
 }
 
 function messageOf(event: UserEvent | QueryEvent, now: number): MessageRecord {

@@ -6,10 +6,11 @@
 import type { ServerResponse } from 'node:http'
 import { isServerClosed } from './closing-server.ts'
 import type { ClusterView } from './cluster-view.ts'
+import { HEARTBEAT_INTERVAL_MS } from './protocol.ts'
 
 const MAX_READERS = 1_024
 const BATCH_DELAY_MS = 50
-const HEARTBEAT_INTERVAL_MS = 15_000
+const HEARTBEAT = Buffer.from(':\n\n')
 /**
  * How often to check whether the application is closing its server, which waits for all streams to
  * end.
@@ -70,6 +71,8 @@ export class EventStreams {
     })
     response.on('close', () => this.#remove(reader))
     this.#write(reader)
+    // It tells a reader that has missed nothing that its state is current.
+    if (reader.blockedAt === 0) this.#send(reader, HEARTBEAT)
   }
 
   /** Called after new events. */
@@ -146,7 +149,7 @@ export class EventStreams {
   #beat(): void {
     const now = Date.now()
     for (const reader of this.#readers) {
-      if (reader.blockedAt === 0) this.#send(reader, Buffer.from(':\n\n'))
+      if (reader.blockedAt === 0) this.#send(reader, HEARTBEAT)
       else if (now - reader.blockedAt > STALL_TIMEOUT_MS) reader.response.destroy()
     }
   }

@@ -9,15 +9,10 @@ import { type AccessRules, accessOf, cookieOf, type Secrets } from './access.ts'
 import { ClusterWatch } from './cluster-watch.ts'
 import { sendJson } from './health.ts'
 import { loadPage } from './page.ts'
+import { REFUSALS, type Refusal, SESSION_HEADER } from './protocol.ts'
 
 /** 30 days. */
 const COOKIE_MAX_AGE_SECONDS = 2_592_000
-
-const REFUSALS = {
-  token: [401, 'A token is needed: Authorization: Bearer TOKEN'],
-  closed: [403, 'Open on this machine only. Set http_token in the configuration to allow remote access'],
-  foreign: [403, 'Refused: the request comes from a page of another site'],
-} as const
 
 const HEADERS = {
   'cache-control': 'no-store',
@@ -42,11 +37,11 @@ export class HttpInterface {
     if (
       !isPage &&
       !isSession &&
-      !/^\/v1\/(members(\/[^/]+)?|coordinates|links|messaging|presences|events)$/.test(path)
+      !/^\/v1\/(members(\/[^/]+)?|coordinates|links|messaging|presences|objects|events)$/.test(path)
     )
       return false
     for (const [name, value] of Object.entries(HEADERS)) response.setHeader(name, value)
-    const allowed = isSession ? ['POST'] : ['GET', 'HEAD']
+    const allowed = isSession ? ['POST', 'DELETE'] : ['GET', 'HEAD']
     if (!allowed.includes(request.method ?? '')) {
       response.writeHead(405, { allow: allowed.join(', ') }).end()
       return true
@@ -58,16 +53,15 @@ export class HttpInterface {
     }
     const { headers, httpVersion, socket } = request
     const access = accessOf({ headers, httpVersion, address: socket.remoteAddress }, this.#rules, secrets)
-    if (access !== 'granted') {
-      const [status, error] = REFUSALS[access]
-      sendJson(response, status, { error })
-    } else if (isSession) this.#keepToken(request, response)
+    if (access !== 'granted') refuse(response, access)
+    else if (isSession) this.#setCookie(request, response)
+    else if (this.#watch.isOver) refuse(response, 'shutDown')
     else await this.#show(path, request, response)
     return true
   }
 
   async #show(path: string, request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const { view, streams } = this.#watch
+    const { view } = this.#watch
     if (path === '/v1/members') {
       const { self, now, members } = view.snapshot(Date.now())
       sendJson(response, 200, { self, now, members })
@@ -76,10 +70,17 @@ export class HttpInterface {
     } else if (path === '/v1/links') sendJson(response, 200, { links: this.#watch.links() })
     else if (path === '/v1/messaging') sendJson(response, 200, await this.#watch.messaging())
     else if (path === '/v1/presences') sendJson(response, 200, { presences: this.#watch.presences() })
-    else if (path !== '/v1/events') await this.#showMember(path.slice('/v1/members/'.length), response)
-    else if (streams.isFull) {
+    else if (path === '/v1/objects') sendJson(response, 200, { kinds: this.#watch.objectKinds() })
+    else if (path === '/v1/events') this.#showEvents(request, response)
+    else await this.#showMember(path.slice('/v1/members/'.length), response)
+  }
+
+  #showEvents(request: IncomingMessage, response: ServerResponse): void {
+    const { streams } = this.#watch
+    if (this.#rules.token !== undefined) response.setHeader(SESSION_HEADER, 'token')
+    if (streams.isFull) {
       response.setHeader('retry-after', '10')
-      sendJson(response, 503, { error: 'Too many readers' })
+      refuse(response, 'full')
     } else if (request.method === 'HEAD')
       response.writeHead(200, { 'content-type': 'text/event-stream' }).end()
     else streams.add(response, String(request.headers['last-event-id'] ?? ''))
@@ -88,26 +89,37 @@ export class HttpInterface {
   async #showMember(encoded: string, response: ServerResponse): Promise<void> {
     const name = decoded(encoded)
     const member = name === undefined ? undefined : this.#watch.view.member(name)
-    if (member === undefined) return sendJson(response, 404, { error: 'There is no member of this name' })
+    if (member === undefined) return refuse(response, 'unknownMember')
     const [paths, history] = await Promise.all([this.#watch.paths(), this.#watch.history(member.name)])
     const path = paths.find((record) => record.name === member.name) ?? null
     const links = this.#watch.links().filter((link) => link.member === member.name)
     sendJson(response, 200, { member, path, history, links })
   }
 
-  /** Replaces the token by a cookie, which scripts of the page cannot read. */
-  #keepToken(request: IncomingMessage, response: ServerResponse): void {
+  /** POST replaces the token by a cookie, which scripts of the page cannot read. DELETE removes it. */
+  #setCookie(request: IncomingMessage, response: ServerResponse): void {
     if (this.#rules.token !== undefined) {
       const { name, value } = cookieOf(this.#rules.token, secrets)
-      const isEncrypted = 'encrypted' in request.socket || request.headers['x-forwarded-proto'] === 'https'
-      const secure = isEncrypted ? '; Secure' : ''
+      const [content, maxAge] = request.method === 'POST' ? [value, COOKIE_MAX_AGE_SECONDS] : ['', 0]
+      const secure = isOverHttps(request) ? '; Secure' : ''
       response.setHeader(
         'set-cookie',
-        `${name}=${value}; HttpOnly; SameSite=Strict; Max-Age=${COOKIE_MAX_AGE_SECONDS}${secure}`,
+        `${name}=${content}; HttpOnly; SameSite=Strict; Max-Age=${maxAge}${secure}`,
       )
     }
     response.writeHead(204).end()
   }
+}
+
+function refuse(response: ServerResponse, refusal: Refusal): void {
+  const { status, error } = REFUSALS[refusal]
+  sendJson(response, status, { error })
+}
+
+/** Behind a proxy that sets no header, only the browser's `Origin` shows it. */
+function isOverHttps({ socket, headers }: IncomingMessage): boolean {
+  if ('encrypted' in socket || headers['x-forwarded-proto'] === 'https') return true
+  return headers.origin?.startsWith('https:') === true
 }
 
 async function sendPage({ headers }: IncomingMessage, response: ServerResponse): Promise<void> {

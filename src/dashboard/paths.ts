@@ -3,12 +3,12 @@
 import type { MemberPath, NetworkCoordinate } from '../mail/network-types.ts'
 import { distance } from '../util/coordinate.ts'
 import { NS_PER_MS } from '../util/time.ts'
-import type { PathRecord } from './records.ts'
+import { isGone, type PathRecord, type Status } from './records.ts'
 
 /** The part of `Cluster` that is needed here. */
 export interface CoordinateSource {
   localMember(): { readonly name: string }
-  members(): readonly { readonly name: string }[]
+  members(): readonly { readonly name: string; readonly status: Status }[]
   coordinates(): Promise<ReadonlyMap<string, NetworkCoordinate>>
   paths(): Promise<readonly MemberPath[]>
 }
@@ -19,7 +19,8 @@ export async function pathRecords(cluster: CoordinateSource): Promise<PathRecord
   const paths = new Map((await cluster.paths()).map(({ name, status }) => [name, status]))
   const self = cluster.localMember().name
   const own = coordinates.get(self)
-  return cluster.members().map(({ name }) => {
+  return cluster.members().map(({ name, status }) => {
+    if (isGone({ status })) return { name, rtt: null, coordinate: null, path: null }
     const coordinate = coordinates.get(name)
     const isKnown = own !== undefined && coordinate !== undefined && name !== self
     return {

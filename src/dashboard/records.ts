@@ -25,9 +25,16 @@ export interface MemberRecord {
    * interface started.
    */
   readonly changedAt: number | null
+  /** Whether `changedAt` is only the time at which the serving member first heard of this one. */
+  readonly isFirstSighting: boolean
 }
 
-/** The network path to a member. */
+/** Such a member is not probed, so it has no round trip and no path. */
+export function isGone({ status }: { readonly status: Status }): boolean {
+  return status === 'failed' || status === 'left'
+}
+
+/** The network path to a member. A member that has failed or left has only its name. */
 export interface PathRecord {
   readonly name: string
   /** The estimated round trip in milliseconds, from both coordinates. */
@@ -104,6 +111,22 @@ export interface PresenceRecord {
   readonly unreachable: readonly string[]
 }
 
+/** A kind of `objects()` in the serving process. Its keys are never served. */
+export interface KindRecord {
+  readonly name: string
+  /** False if the process only calls the kind. Then all counts but `holders` are 0. */
+  readonly isHolder: boolean
+  /** The processes that hold the kind. */
+  readonly holders: number
+  readonly open: number
+  /** Results of `keep` that wait for the next `open`. */
+  readonly kept: number
+  /** Calls that wait at an object. */
+  readonly waiting: number
+  readonly hung: number
+  readonly unsaved: number
+}
+
 /** One change of a member, with the member that suspected it. */
 export interface HistoryRecord {
   readonly at: number
@@ -114,6 +137,14 @@ export interface HistoryRecord {
   readonly confirmations: number
   /** How a death was known; null for other changes. */
   readonly evidence: string | null
+}
+
+/** One member with all that is known of it. */
+export interface DetailsRecord {
+  readonly member: MemberRecord
+  readonly path: PathRecord | null
+  readonly history: readonly HistoryRecord[]
+  readonly links: readonly LinkRecord[]
 }
 
 export type MemberChangeType =
@@ -189,6 +220,8 @@ export interface MembersRecord {
 
 /** The first event of each stream. */
 export interface SnapshotRecord extends MembersRecord {
+  /** When the serving process began to record events. */
+  readonly since: number
   /** The last events, oldest first. */
   readonly events: readonly EventRecord[]
 }

@@ -2,11 +2,13 @@
 import { DRAIN_TAG, STALL_TAG, STARTING_TAG } from '../../options/reserved-tags.ts'
 import {
   type EventRecord,
+  isGone,
   type MemberRecord,
   OPEN_PATHS,
   type PathRecord,
   type SnapshotRecord,
 } from '../records.ts'
+import { matchesAll, parseFilter, type Searchable, searchableOf } from './filter.ts'
 
 /** The most urgent first. */
 export const CONDITIONS = [
@@ -31,19 +33,18 @@ export type Condition = (typeof CONDITIONS)[number]
 export interface Row {
   readonly member: MemberRecord
   readonly condition: Condition
+  /** Undefined until it is loaded, and for a member that is gone. */
   readonly path: PathRecord | undefined
   /** The member that suspects it; null if that is not known, undefined if no member does. */
   readonly suspectedBy: string | null | undefined
   /** The name for sorting: `web-10` comes after `web-9`. */
   readonly sortName: string
-  /** The text that the filter searches, besides the condition. */
-  readonly text: string
+  readonly searchable: Searchable
 }
 
 export type Column = 'condition' | 'name' | 'rtt' | 'change'
 
 export interface Selection {
-  /** Words that must all be in a row. A word after a minus must not. */
   readonly filter: string
   /** Only members in this condition. */
   readonly condition: Condition | undefined
@@ -88,7 +89,7 @@ export class PageMemberTable {
   locate(paths: readonly PathRecord[]): void {
     for (const path of paths) {
       const row = this.#rows.get(path.name)
-      if (row === undefined) continue
+      if (row === undefined || isGone(row.member)) continue
       const condition = conditionOf(row.member, path, row.suspectedBy)
       this.#rows.set(path.name, { ...row, path, condition })
     }
@@ -112,13 +113,11 @@ export class PageMemberTable {
   }
 
   select({ filter, condition, sortedBy, isReversed }: Selection): Row[] {
-    const words = filter
-      .toLowerCase()
-      .split(/\s+/)
-      .filter((word) => word !== '' && word !== '-')
+    const terms = parseFilter(filter)
     const rows = [...this.#rows.values()].filter(
       (row) =>
-        (condition === undefined || row.condition === condition) && words.every((word) => matches(row, word)),
+        (condition === undefined || row.condition === condition) &&
+        matchesAll(terms, row.searchable, row.condition),
     )
     const rank = RANKS[sortedBy]
     const direction = isReversed ? -1 : 1
@@ -159,10 +158,9 @@ function rowOf(
   suspectedBy: string | null | undefined,
 ): Row {
   const condition = conditionOf(member, path, suspectedBy)
-  const tags = Object.entries(member.tags).map(([tag, value]) => `${tag}=${value}`)
-  const text = [member.name, `${member.address}:${member.port}`, ...tags].join('\n').toLowerCase()
   const sortName = member.name.toLowerCase().replace(/\d+/g, (digits) => digits.padStart(12, '0'))
-  return { member, condition, path, suspectedBy, sortName, text }
+  const searchable = searchableOf(member)
+  return { member, condition, path: isGone(member) ? undefined : path, suspectedBy, sortName, searchable }
 }
 
 function conditionOf(
@@ -176,9 +174,4 @@ function conditionOf(
   if (tags[STALL_TAG] === 'true') return 'stalled'
   if (tags[DRAIN_TAG] === 'true') return 'draining'
   return tags[STARTING_TAG] === 'true' ? 'starting' : 'alive'
-}
-
-function matches(row: Row, word: string): boolean {
-  if (word.startsWith('-')) return !matches(row, word.slice(1))
-  return row.text.includes(word) || row.condition.includes(word)
 }

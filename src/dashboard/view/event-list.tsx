@@ -1,16 +1,19 @@
 /** The last events of the cluster, the newest first. */
 import { eventParts, toneOf } from '../page/event-text.ts'
 import type { EventRecord } from '../records.ts'
-import { events, selected } from './store.ts'
-import { MemberName, Moment, Name } from './texts.tsx'
+import { feed } from './feed.ts'
+import { Freshness } from './freshness.tsx'
+import { events } from './store.ts'
+import { MemberLink, Moment, Name } from './texts.tsx'
 
 const MAX_QUOTE_CHARS = 200
 
 export function EventList() {
+  const since = feed.value?.since
   return (
-    <section class="card events" aria-labelledby="events-title">
+    <section class="card events" aria-labelledby="events-title" data-state={feed.state.value}>
       <h2 id="events-title">Events</h2>
-      {events.value.length === 0 && <p class="faint empty">Nothing has happened yet.</p>}
+      <Freshness of={feed} subject="events" />
       <ol class="log">
         {events.value.map(({ key, event }) => (
           <li key={key} data-tone={toneOf(event)}>
@@ -18,6 +21,12 @@ export function EventList() {
             <EventText event={event} />
           </li>
         ))}
+        {since !== undefined && (
+          <li class="faint">
+            <Moment at={since} />
+            <p>This view began</p>
+          </li>
+        )}
       </ol>
     </section>
   )
@@ -34,18 +43,7 @@ function EventText({ event }: { event: EventRecord }) {
               <Name text={text} limit={MAX_QUOTE_CHARS} />
             </q>
           )
-        return (
-          <button
-            key={i}
-            type="button"
-            class="link"
-            onClick={() => {
-              selected.value = text
-            }}
-          >
-            <MemberName name={text} />
-          </button>
-        )
+        return <MemberLink key={i} name={text} />
       })}
     </p>
   )

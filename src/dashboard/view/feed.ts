@@ -1,142 +1,100 @@
-/**
- * The data that the page gets from the member that serves it: the stream of events, round trips,
- * its load, and the history of one member.
- */
-import { signal } from '@preact/signals'
-import type {
-  EventRecord,
-  HistoryRecord,
-  LinkRecord,
-  MemberRecord,
-  MessagingRecord,
-  PathRecord,
-  PresenceRecord,
-  SnapshotRecord,
-} from '../records.ts'
-
-/** `token`: the page needs one. `closed`: it may not be seen from here at all. */
-export type FeedState = 'connecting' | 'open' | 'lost' | 'token' | 'closed'
-
-export interface Details {
-  readonly member: MemberRecord
-  readonly path: PathRecord | null
-  readonly history: readonly HistoryRecord[]
-  readonly links: readonly LinkRecord[]
-}
+/** The stream of events from the member that serves the page, and the session that it needs. */
+import { batch, computed, signal } from '@preact/signals'
+import { EventStreamParser, type StreamMessage } from '../page/event-stream-parser.ts'
+import { Failure, failureOf, invalidResponse } from '../page/failure.ts'
+import { Reading } from '../page/reading.ts'
+import { HEARTBEAT_INTERVAL_MS, SESSION_HEADER } from '../protocol.ts'
+import type { EventRecord, SnapshotRecord } from '../records.ts'
+import { clock } from './clock.ts'
+import { REQUEST_TIMEOUT_MS, RETRY_DELAY_MS, request, SilenceTimer, send, sleep } from './request.ts'
 
 export interface Listener {
   snapshot(snapshot: SnapshotRecord): void
   event(event: EventRecord): void
-  paths(paths: readonly PathRecord[]): void
 }
 
-/** The delay before reconnecting after a response that was not a stream. */
-const RETRY_DELAY_MS = 2_000
-/** A slower response means that the connection is dead. */
-const REQUEST_TIMEOUT_MS = 10_000
-/**
- * The polling interval for round trips. It grows per member, since each makes the response longer.
- */
-const PATHS_INTERVAL_MS = { all: 4_000, member: 5 }
+/** Its state is that of the members and the events. Its value is the last snapshot. */
+export const feed = new Reading<SnapshotRecord>(clock)
 
-/** The handler may be below any path, with and without a slash at the end. */
-const base = location.pathname.replace(/\/$/, '')
+/** `token`: the page needs one. `closed`: it may not be seen from here at all. */
+export const barrier = computed(() => (['token', 'closed'] as const).find((one) => feed.failure?.is(one)))
+export const isFeedDown = computed(
+  () => barrier.value === undefined && ['old', 'failed'].includes(feed.state.value),
+)
+export const canSignOut = signal(false)
 
-export const feedState = signal<FeedState>('connecting')
-/** When the connection was lost, in milliseconds since 1970. */
-export const lostAt = signal(0)
+/** The id of the last message, after which the next stream resumes. */
+let lastId = ''
 
-let source: EventSource | undefined
-
-/** Connects, and stays connected. */
-export function follow(listener: Listener): void {
-  connect(listener)
-  void watchPaths(listener)
-}
-
-function connect(listener: Listener): void {
-  source?.close()
-  const stream = new EventSource(`${base}/v1/events`)
-  source = stream
-  stream.addEventListener('open', () => setState('open'))
-  stream.addEventListener('snapshot', ({ data }) => listener.snapshot(JSON.parse(data)))
-  stream.addEventListener('message', ({ data }) => listener.event(JSON.parse(data)))
-  stream.addEventListener('error', () => {
-    setState('lost')
-    // The browser reconnects by itself, unless the response was not a stream.
-    if (stream.readyState === EventSource.CLOSED) void findReason(listener)
-  })
-}
-
-async function findReason(listener: Listener): Promise<void> {
-  const status = await ask('/v1/members', { method: 'HEAD' }).then(
-    (response) => response.status,
-    () => 0,
-  )
-  if (status === 401) setState('token')
-  else if (status === 403) setState('closed')
-  else setTimeout(() => connect(listener), RETRY_DELAY_MS)
-}
-
-function setState(state: FeedState): void {
-  if (state === 'lost' && feedState.value !== 'lost') lostAt.value = Date.now()
-  feedState.value = state
-}
-
-async function watchPaths(listener: Listener): Promise<void> {
+/** Connects, and stays connected until the page meets a barrier. */
+export async function follow(listener: Listener): Promise<void> {
   for (;;) {
-    let members = 0
-    if (feedState.value === 'open' && !document.hidden) {
-      const answer = await ask('/v1/coordinates').catch(() => undefined)
-      // A server that stops can cut the body off.
-      const body: { paths: PathRecord[] } | undefined = answer?.ok
-        ? await answer.json().catch(() => undefined)
-        : undefined
-      if (body !== undefined) {
-        members = body.paths.length
-        listener.paths(body.paths)
-      } else if (answer === undefined && feedState.value === 'open') {
-        // A host that went down sends nothing, so its stream would stay open for minutes.
-        setState('lost')
-        connect(listener)
-      }
+    const timer = new SilenceTimer()
+    try {
+      await readStream(listener, timer)
+      feed.fail(new Failure('The server has closed the connection'))
+    } catch (error) {
+      feed.fail(failureOf(timer.signal.reason ?? error))
     }
-    await sleep(members === 0 ? 1_000 : PATHS_INTERVAL_MS.all + members * PATHS_INTERVAL_MS.member)
+    timer.stop()
+    if (barrier.value !== undefined) return
+    await sleep(RETRY_DELAY_MS)
   }
 }
 
-/** The member with its history; undefined if there is none of this name. */
-export async function detailsOf(name: string): Promise<Details | undefined> {
-  const answer = await ask(`/v1/members/${encodeURIComponent(name)}`)
-  return answer.ok ? answer.json() : undefined
+async function readStream(listener: Listener, timer: SilenceTimer): Promise<void> {
+  const { headers, body } = await send('/v1/events', {
+    headers: { accept: 'text/event-stream', 'last-event-id': lastId },
+    signal: timer.signal,
+  })
+  if (body === null || !headers.get('content-type')?.startsWith('text/event-stream')) throw invalidResponse()
+  canSignOut.value = headers.has(SESSION_HEADER)
+  const reader = body.pipeThrough(new TextDecoderStream()).getReader()
+  const parser = new EventStreamParser()
+  for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
+    // A host that went down sends nothing, so its stream would stay open for minutes.
+    timer.restart(HEARTBEAT_INTERVAL_MS + REQUEST_TIMEOUT_MS)
+    const messages = parser.parse(chunk.value)
+    batch(() => {
+      for (const message of messages) onMessage(message, listener)
+    })
+  }
 }
 
-export async function messaging(): Promise<MessagingRecord | undefined> {
-  const answer = await ask('/v1/messaging')
-  return answer.ok ? answer.json() : undefined
+function onMessage(message: StreamMessage, listener: Listener): void {
+  let snapshot = feed.value
+  if (message.type === 'event') listener.event(JSON.parse(message.data))
+  if (message.type === 'snapshot') {
+    const received: SnapshotRecord = JSON.parse(message.data)
+    listener.snapshot(received)
+    snapshot = received
+  }
+  if (message.type !== 'heartbeat') lastId = message.id
+  if (snapshot !== undefined) feed.receive(snapshot, Date.now(), HEARTBEAT_INTERVAL_MS)
 }
 
-export async function loadPresences(): Promise<readonly PresenceRecord[] | undefined> {
-  const answer = await ask('/v1/presences')
-  return answer.ok ? (await answer.json()).presences : undefined
-}
-
-/** Exchanges the token for a cookie that scripts cannot read. Returns whether it was valid. */
-export async function logIn(token: string, listener: Listener): Promise<boolean> {
+/** Exchanges the token for a cookie that scripts cannot read. Rejects with the reason of a failure. */
+export async function signIn(token: string, listener: Listener): Promise<void> {
+  const wrong = 'Wrong token'
   // A header carries no other characters.
-  if (!/^[!-~]+$/.test(token)) return false
-  const { ok } = await ask('/session', { method: 'POST', headers: { authorization: `Bearer ${token}` } })
-  if (ok) {
-    setState('connecting')
-    connect(listener)
+  if (!/^[!-~]+$/.test(token)) throw new Failure(wrong)
+  const headers = { authorization: `Bearer ${token}` }
+  await request('/session', { method: 'POST', headers }).catch(explainRefusal(wrong))
+  await request('/v1/presences').catch(explainRefusal('The token is right, but its cookie was not kept'))
+  feed.retry()
+  void follow(listener)
+}
+
+function explainRefusal(reason: string): (error: unknown) => never {
+  return (error) => {
+    throw failureOf(error).is('token') ? new Failure(reason) : error
   }
-  return ok
 }
 
-function ask(path: string, request: RequestInit = {}): Promise<Response> {
-  return fetch(`${base}${path}`, { ...request, signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) })
-}
-
-function sleep(milliseconds: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, milliseconds))
+/** Removes the cookie, and all data with a reload. */
+export async function signOut(): Promise<void> {
+  await request('/session', { method: 'DELETE' }).catch((error) => {
+    if (!failureOf(error).is('token')) throw error
+  })
+  location.reload()
 }

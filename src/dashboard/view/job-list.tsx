@@ -8,8 +8,8 @@ const MAX_SHOWN_CHARS = { topic: 64, finding: 400 } as const
 export function JobList({ jobs }: { jobs: readonly JobRecord[] }) {
   if (jobs.length === 0) return null
   return (
-    <section class="card jobs" aria-label="Jobs">
-      <table>
+    <section class="jobs counts" aria-label="Jobs">
+      <table data-label="Jobs">
         <thead>
           <tr>
             <th scope="col">Jobs</th>
@@ -34,13 +34,13 @@ function TopicRows({ topic, queue, places, findings }: JobRecord) {
         <th scope="row">
           <Name text={topic} limit={MAX_SHOWN_CHARS.topic} />
         </th>
-        <td>{queue?.waitingJobs.toLocaleString() ?? '–'}</td>
-        <td>{queue?.waitingJobs ? waitText(queue.oldestWaitMs) : '–'}</td>
-        <td>
+        <td data-label="Waiting">{queue?.waitingJobs.toLocaleString() ?? '–'}</td>
+        <td data-label="Longest wait">{queue?.waitingJobs ? waitText(queue.oldestWaitMs) : '–'}</td>
+        <td data-label="Workers">
           {queue?.usableWorkers ?? '–'}
           {queue?.avoidedWorkers ? `, and ${queue.avoidedWorkers} avoided` : ''}
         </td>
-        <td>
+        <td data-label="Places taken">
           {places?.taken ?? '–'}
           {places?.limit ? ` of ${places.limit}` : ''}
         </td>

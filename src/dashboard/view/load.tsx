@@ -1,43 +1,41 @@
 /** A row with the load of the serving process over the last seconds, and its jobs. */
-import { signal } from '@preact/signals'
+import { effect, signal } from '@preact/signals'
 import { isReset, type LoadFigure, loadFigures } from '../page/load-figures.ts'
-import type { JobRecord, MessagingRecord } from '../records.ts'
-import { feedState, messaging } from './feed.ts'
+import type { MessagingRecord } from '../records.ts'
+import { OptionalPiece } from './freshness.tsx'
 import { JobList } from './job-list.tsx'
+import { Poll } from './poll.ts'
 
-const POLL_INTERVAL_MS = 2_000
-/** Rates are taken over this many readings. */
-const MAX_READINGS = 6
+/** Rates are taken over the records of this time. */
+const RATE_WINDOW_MS = 12_000
 
+const messaging = new Poll<MessagingRecord>('/v1/messaging')
 const figures = signal<readonly LoadFigure[]>([])
-const jobs = signal<readonly JobRecord[]>([])
-let readings: readonly MessagingRecord[] = []
+let records: readonly MessagingRecord[] = []
 
-async function poll(): Promise<void> {
-  const isWatched = feedState.value === 'open' && !document.hidden
-  const latest = isWatched ? await messaging().catch(() => undefined) : undefined
-  if (latest === undefined) readings = []
-  else readings = [...readings.filter((one) => !isReset(one, latest)), latest].slice(-MAX_READINGS)
-  figures.value = latest === undefined ? [] : loadFigures(readings[0], latest)
-  jobs.value = latest?.jobs ?? []
-  setTimeout(poll, POLL_INTERVAL_MS)
-}
-
-void poll()
+effect(() => {
+  const latest = messaging.value
+  if (latest === undefined) return
+  const comparable = records.filter((one) => !isReset(one, latest) && latest.now - one.now <= RATE_WINDOW_MS)
+  records = [...comparable, latest]
+  figures.value = loadFigures(records[0], latest)
+})
 
 export function Load() {
+  const jobs = messaging.value?.jobs ?? []
+  const isEmpty = figures.value.length === 0 && jobs.length === 0
   return (
-    <>
+    <OptionalPiece of={messaging} subject="jobs and load" label="Load" class="card process" isEmpty={isEmpty}>
       <Figures />
-      <JobList jobs={jobs.value} />
-    </>
+      <JobList jobs={jobs} />
+    </OptionalPiece>
   )
 }
 
 function Figures() {
   if (figures.value.length === 0) return null
   return (
-    <section class="card load" aria-label="Messaging">
+    <section class="load" aria-label="Messaging">
       <dl>
         {figures.value.map(({ label, value, note, isAlarming }) => (
           <div key={label} data-alarming={isAlarming}>

@@ -1,17 +1,21 @@
 /** Asks for the token. */
 import { useSignal } from '@preact/signals'
-import { logIn } from './feed.ts'
+import { failureOf } from '../page/failure.ts'
+import { signIn } from './feed.ts'
 import { listener } from './store.ts'
 
 export function Login() {
   const token = useSignal('')
   const problem = useSignal('')
+  const isChecking = useSignal(false)
   const submit = async (event: SubmitEvent) => {
     event.preventDefault()
     problem.value = ''
-    const isRight = await logIn(token.value.trim(), listener).catch(() => undefined)
-    if (isRight === undefined) problem.value = 'No answer. Try again.'
-    else if (!isRight) problem.value = 'Wrong token.'
+    isChecking.value = true
+    await signIn(token.value.trim(), listener).catch((error) => {
+      problem.value = `${failureOf(error).message}.`
+    })
+    isChecking.value = false
   }
   return (
     <form class="card alone" onSubmit={submit}>
@@ -30,12 +34,15 @@ export function Login() {
         }}
       />
       <p id="token-help" class="faint">
-        Of an agent, it is <code>http_token</code> in the configuration.
+        It is the option <code>token</code> of <code>dashboard()</code> in a service, or{' '}
+        <code>http_token</code> in the configuration of an agent.
       </p>
       <p id="token-problem" class="problem" role="alert">
         {problem}
       </p>
-      <button type="submit">Open</button>
+      <button type="submit" disabled={isChecking.value}>
+        {isChecking.value ? 'Checking…' : 'Open'}
+      </button>
     </form>
   )
 }

@@ -1,14 +1,16 @@
 /** The dashboard's page. */
 import { render } from 'preact'
+import { useLayoutEffect, useRef } from 'preact/hooks'
 import { EventList } from './event-list.tsx'
-import { feedState, follow, lostAt } from './feed.ts'
+import { barrier, follow } from './feed.ts'
+import { Header } from './header.tsx'
 import { Load } from './load.tsx'
 import { Login } from './login.tsx'
 import { MemberDetails } from './member-details.tsx'
 import { MemberList } from './member-list.tsx'
 import { MemberMap } from './member-map.tsx'
-import { announcement, filter, listener, now, selected, self, type View, view } from './store.ts'
-import { Moment, Name } from './texts.tsx'
+import { closeDetails, filter, returnFocus, selected, showView, type View, view } from './navigation.ts'
+import { announcement, details, listener } from './store.ts'
 
 const VIEWS: readonly [View, string][] = [
   ['members', 'Members'],
@@ -17,28 +19,35 @@ const VIEWS: readonly [View, string][] = [
 ]
 
 function Page() {
-  const state = feedState.value
-  if (state === 'token') return <Login />
-  if (state === 'closed') return <Closed />
+  if (barrier.value === 'token') return <Login />
+  if (barrier.value === 'closed') return <Closed />
+  return <Dashboard />
+}
+
+function Dashboard() {
+  const opened = details.value
+  const wasOpen = useRef(false)
+  useLayoutEffect(() => {
+    if (wasOpen.current && opened === undefined) returnFocus()
+    wasOpen.current = opened !== undefined
+  }, [opened])
   return (
-    <>
+    <div class="page" data-view={opened === undefined ? view.value : 'details'}>
       <Header />
       <Load />
-      <main data-view={selected.value === undefined ? view.value : 'details'}>
+      <main>
         <MemberList />
         <MemberMap />
-        {selected.value === undefined ? <EventList /> : <MemberDetails />}
+        <EventList />
+        {opened !== undefined && <MemberDetails key={opened.name} {...opened} />}
       </main>
       <nav aria-label="Views">
         {VIEWS.map(([name, label]) => (
           <button
             type="button"
             key={name}
-            aria-pressed={view.value === name && selected.value === undefined}
-            onClick={() => {
-              view.value = name
-              selected.value = undefined
-            }}
+            aria-pressed={view.value === name && opened === undefined}
+            onClick={({ currentTarget }) => showView(name, currentTarget)}
           >
             {label}
           </button>
@@ -47,47 +56,7 @@ function Page() {
       <p class="unseen" aria-live="polite">
         {announcement}
       </p>
-    </>
-  )
-}
-
-function Header() {
-  return (
-    <header>
-      <h1>
-        <Logo />
-        Folkmoot
-      </h1>
-      {self.value !== '' && (
-        <p>
-          as <Name text={self.value} /> sees it
-        </p>
-      )}
-      <p class="connection" role="status" data-state={feedState.value}>
-        <Connection />
-      </p>
-    </header>
-  )
-}
-
-function Connection() {
-  if (feedState.value === 'open') return <>live</>
-  if (feedState.value === 'connecting') return <>connecting…</>
-  return (
-    <>
-      no connection since <Moment at={lostAt.value} />, trying again…
-    </>
-  )
-}
-
-function Logo() {
-  return (
-    <svg viewBox="0 0 32 32" width="22" height="22" aria-hidden="true">
-      <circle cx="16" cy="16" r="4" />
-      {[0, 60, 120, 180, 240, 300].map((angle) => (
-        <circle key={angle} cx="16" cy="4.5" r="2.6" transform={`rotate(${angle} 16 16)`} />
-      ))}
-    </svg>
+    </div>
   )
 }
 
@@ -106,15 +75,23 @@ function Closed() {
 addEventListener('keydown', (event) => {
   const isTyping = event.target instanceof HTMLInputElement
   if (event.key === 'Escape') {
-    if (selected.value !== undefined) selected.value = undefined
+    if (selected.value !== undefined) closeDetails()
     else if (isTyping) filter.value = ''
   } else if (event.key === '/' && !isTyping && !event.ctrlKey && !event.metaKey) {
     event.preventDefault()
-    view.value = 'members'
-    document.querySelector<HTMLInputElement>('input[type=search]')?.focus()
+    focusFilter()
   }
 })
 
-now.value = Date.now()
+function focusFilter(): void {
+  const input = document.querySelector<HTMLInputElement>('input[type=search]')
+  if (input === null) return
+  input.focus()
+  if (document.activeElement === input) return
+  // A small window shows another view.
+  showView('members', input)
+  requestAnimationFrame(() => input.focus())
+}
+
 render(<Page />, document.body)
-follow(listener)
+void follow(listener)

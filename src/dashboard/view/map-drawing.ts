@@ -2,6 +2,7 @@
 
 import { EDGE_RADIUS, type Point, type Ring } from '../page/map-layout.ts'
 import { CONDITIONS, type Condition, type Row } from '../page/member-table.ts'
+import { type Box, boxAround, overlaps, placeRingLabel } from '../page/ring-labels.ts'
 import type { ShortNames } from '../page/short-names.ts'
 
 interface Drawing {
@@ -26,6 +27,8 @@ const MAX_LABEL_CHARS = 24
 /** More detours than this would cover the map. Their members keep their icon. */
 const MAX_DETOURS = 30
 const FONT = '12px system-ui, sans-serif'
+const LABEL_HEIGHT_PX = 14
+const MARGIN_PX = 4
 
 export function drawMap(
   canvas: HTMLCanvasElement,
@@ -33,14 +36,14 @@ export function drawMap(
 ): readonly Spot[] {
   const context = canvas.getContext('2d')
   const { clientWidth: width, clientHeight: height } = canvas
-  if (context === null || width === 0 || height === 0) return []
+  if (context === null || Math.min(width, height) <= 2 * MARGIN_PX) return []
   const density = devicePixelRatio
   canvas.width = Math.round(width * density)
   canvas.height = Math.round(height * density)
   context.scale(density, density)
   context.font = FONT
   const colors = colorsOf(canvas)
-  const [middle, radius] = [{ x: width / 2, y: height / 2 }, Math.min(width, height) / 2 - 4]
+  const [middle, radius] = [{ x: width / 2, y: height / 2 }, Math.min(width, height) / 2 - MARGIN_PX]
   const isComplete = spots.every(({ row }) => row.path?.rtt != null || row.member.name === self)
   const circles = isComplete ? rings : [...rings, { radius: EDGE_RADIUS, rtt: undefined }]
   drawRings(context, circles, middle, radius, colors)
@@ -51,10 +54,15 @@ export function drawMap(
   )
   const size = spots.length > 1_000 ? 1.5 : spots.length > 200 ? 3 : 4.5
   const hasDetours = drawn.filter(({ row }) => row.condition === 'half-open').length <= MAX_DETOURS
-  const visible: Spot[] = []
-  for (const { row, point, isChosen } of drawn) {
-    const spot = { row, x: middle.x + point.x * radius, y: middle.y + point.y * radius }
-    visible.push(spot)
+  const visible = drawn.map(({ row, point }) => ({
+    row,
+    x: middle.x + point.x * radius,
+    y: middle.y + point.y * radius,
+  }))
+  const icons = visible.map((spot) => boxAround(spot, 2 * size + 4, 2 * size + 4))
+  const taken = drawRingNames(context, circles, middle, radius, icons, colors)
+  for (const [i, { row, isChosen }] of drawn.entries()) {
+    const spot = visible[i]
     // Many members lie on each other, and the colour shows how many.
     const strength = row.condition === 'alive' && spots.length > 500 ? 0.5 : 1
     context.globalAlpha = isChosen ? strength : strength * 0.15
@@ -62,13 +70,12 @@ export function drawMap(
     drawIcon(context, row.condition, spot, size, colors)
   }
   context.globalAlpha = 1
-  const taken = drawRingNames(context, circles, middle, radius, colors)
   const marked = visible.find(({ row }) => row.member.name === selected)
   if (marked !== undefined) drawDot(context, marked, size, colors.text)
   drawNames(
     context,
     visible.filter((_, i) => drawn[i].isChosen).toReversed(),
-    { selected, self, shortNames, width, taken },
+    { selected, self, shortNames, width, taken, icons },
     colors,
   )
   return visible
@@ -117,26 +124,30 @@ function drawRings(
   context.setLineDash([])
 }
 
-/** They are written over the members, with the colour of the ground around them. */
+/** They avoid the icons of the members. On a full map they lie below them. */
 function drawRingNames(
   context: CanvasRenderingContext2D,
   circles: readonly Circle[],
-  { x, y }: Point,
+  middle: Point,
   radius: number,
+  icons: readonly Box[],
   colors: Colors,
 ): Box[] {
-  context.textAlign = 'center'
+  context.textAlign = 'left'
   context.textBaseline = 'middle'
   context.lineWidth = 4
   context.strokeStyle = colors.card
   context.fillStyle = colors.faint
-  return circles.map((circle) => {
+  const labels: Box[] = []
+  for (const circle of circles) {
     const text = circle.rtt === undefined ? 'not measured' : `${circle.rtt} ms`
-    const [top, half] = [y - circle.radius * radius, context.measureText(text).width / 2]
-    context.strokeText(text, x, top)
-    context.fillText(text, x, top)
-    return { left: x - half, top: top - 7, right: x + half, bottom: top + 7 }
-  })
+    const size = { width: context.measureText(text).width, height: LABEL_HEIGHT_PX }
+    const box = placeRingLabel(middle, circle.radius * radius, size, [...icons, ...labels])
+    context.strokeText(text, box.left, box.top + LABEL_HEIGHT_PX / 2)
+    context.fillText(text, box.left, box.top + LABEL_HEIGHT_PX / 2)
+    labels.push(box)
+  }
+  return labels
 }
 
 /** Draws the path to a member that responds only indirectly. */
@@ -214,14 +225,10 @@ function drawDot(context: CanvasRenderingContext2D, { x, y }: Point, size: numbe
   context.stroke()
 }
 
-interface Box {
-  left: number
-  top: number
-  right: number
-  bottom: number
-}
-
-/** Writes names where they cover no other text. The most urgent members come first in `spots`. */
+/**
+ * Writes names where they cover no other text. Only an important name may cover an icon. The most
+ * urgent members come first in `spots`.
+ */
 function drawNames(
   context: CanvasRenderingContext2D,
   spots: readonly Spot[],
@@ -231,7 +238,8 @@ function drawNames(
     shortNames,
     width,
     taken,
-  }: Omit<Drawing, 'spots' | 'rings'> & { width: number; taken: Box[] },
+    icons,
+  }: Omit<Drawing, 'spots' | 'rings'> & { width: number; taken: Box[]; icons: readonly Box[] },
   colors: Colors,
 ): void {
   const isCrowded = spots.length > MAX_LABELS
@@ -242,20 +250,21 @@ function drawNames(
   context.lineWidth = 3
   context.strokeStyle = colors.card
   context.fillStyle = colors.text
-  for (const { row, x, y } of new Set([...special, ...named])) {
+  for (const spot of new Set([...special, ...named])) {
+    const { row, x, y } = spot
     const room = Math.max(x, width - x) - 9
     const fits = (label: string) => label.length <= MAX_LABEL_CHARS && context.measureText(label).width < room
     const text = shortNames.shorten(row.member.name, fits)
     const extent = context.measureText(text).width
-    const right = x + 9 + extent < width ? x + 9 : x - 9 - extent
-    const box = { left: right, top: y - 7, right: right + extent, bottom: y + 7 }
-    if (taken.some((other) => overlaps(box, other))) continue
+    const places = [x + 9, x - 9 - extent]
+      .map((left) => boxAround({ x: left + extent / 2, y }, extent, LABEL_HEIGHT_PX))
+      .filter((box) => box.left >= 0 && box.right < width && !taken.some((other) => overlaps(box, other)))
+    const isImportant = special.includes(spot) || troubled.includes(spot)
+    const free = places.find((box) => !icons.some((icon) => overlaps(box, icon)))
+    const box = free ?? (isImportant ? places.at(0) : undefined)
+    if (box === undefined) continue
     taken.push(box)
     context.strokeText(text, box.left, y)
     context.fillText(text, box.left, y)
   }
-}
-
-function overlaps(one: Box, other: Box): boolean {
-  return one.left < other.right && other.left < one.right && one.top < other.bottom && other.top < one.bottom
 }

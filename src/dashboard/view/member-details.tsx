@@ -1,107 +1,133 @@
 /** One member: its tags, its versions, its round trip, and its history. */
-import { useEffect, useRef } from 'preact/hooks'
+import { useLayoutEffect, useRef } from 'preact/hooks'
 import { rttText } from '../page/durations.ts'
 import { linkText } from '../page/link-text.ts'
-import type { HistoryRecord, Versions } from '../records.ts'
-import type { Details } from './feed.ts'
-import { details, selected, self, table } from './store.ts'
-import { Ago, addressText, Moment, Name, StatusIcon } from './texts.tsx'
+import type { Reading } from '../page/reading.ts'
+import {
+  type DetailsRecord,
+  type HistoryRecord,
+  isGone,
+  type MemberRecord,
+  type Versions,
+} from '../records.ts'
+import { feed } from './feed.ts'
+import { Freshness } from './freshness.tsx'
+import { closeDetails } from './navigation.ts'
+import { rowOf, self } from './store.ts'
+import { addressText, LastChange, Moment, Name, StatusIcon } from './texts.tsx'
 
-export function MemberDetails() {
-  const name = selected.value ?? ''
-  const loaded = details.value
+interface Props {
+  name: string
+  poll: Reading<DetailsRecord>
+}
+
+export function MemberDetails({ name, poll }: Props) {
   const closing = useRef<HTMLButtonElement>(null)
-  // The keyboard focus moves here, and is restored afterwards.
-  useEffect(() => {
-    const before = document.activeElement
-    closing.current?.focus({ preventScroll: true })
-    return () => {
-      if (before instanceof HTMLElement) before.focus({ preventScroll: true })
-    }
-  }, [])
+  useLayoutEffect(() => closing.current?.focus(), [])
   return (
     <section class="card details" aria-labelledby="details-title">
       <h2 id="details-title">
         <Name text={name} />
       </h2>
-      <button
-        ref={closing}
-        type="button"
-        class="close"
-        aria-label="Close"
-        onClick={() => {
-          selected.value = undefined
-        }}
-      >
+      <button ref={closing} type="button" class="close" aria-label="Close" onClick={closeDetails}>
         ✕
       </button>
-      {loaded === 'gone' && <p class="empty">This member is not in the cluster any more.</p>}
-      {loaded !== 'gone' && loaded !== undefined && <Properties {...loaded} />}
+      <Content name={name} poll={poll} />
     </section>
   )
 }
 
-function Properties({ member, path, history, links }: Details) {
-  const condition = table.row(member.name)?.condition ?? member.status
+function Content({ name, poll }: Props) {
+  if (poll.failure?.is('unknownMember'))
+    return <p class="empty">This member is not in the cluster any more.</p>
+  const loaded = poll.value
+  if (loaded !== undefined)
+    return (
+      <div class="scroll" data-state={poll.state.value}>
+        <Freshness of={poll} subject="details" />
+        <Properties {...loaded} />
+        <History history={loaded.history} />
+      </div>
+    )
+  // Until its own request succeeds, the list has a part of the details.
+  const listed = rowOf(name)?.member
+  return (
+    <div class="scroll" data-state={feed.state.value}>
+      {listed !== undefined && <Freshness of={feed} subject="details" />}
+      {listed !== undefined && <Properties member={listed} />}
+      <Freshness of={poll} subject={listed === undefined ? 'details' : 'history and links'} />
+    </div>
+  )
+}
+
+function Properties({ member, path, links = [] }: Partial<DetailsRecord> & { member: MemberRecord }) {
+  const row = rowOf(member.name)
+  const condition = row?.member.status === member.status ? row.condition : member.status
   const tags = Object.entries(member.tags)
   return (
-    <div class="scroll">
-      <dl>
-        <dt>Status</dt>
-        <dd>
-          <StatusIcon condition={condition} /> {condition}
-          {member.changedAt !== null && (
-            <>
-              , changed <Ago at={member.changedAt} />
-            </>
-          )}
-        </dd>
-        <dt>Address</dt>
-        <dd class="code">{addressText(member)}</dd>
-        {member.name !== self.value && (
+    <dl>
+      <dt>Status</dt>
+      <dd>
+        <StatusIcon condition={condition} /> {condition}
+        {member.changedAt !== null && (
           <>
-            <dt>Round trip</dt>
-            <dd>
-              {path?.rtt == null ? 'unknown' : rttText(path.rtt)}
-              {path?.path != null && `, ${path.path}`}
-            </dd>
+            , {!member.isFirstSighting && 'changed '}
+            <LastChange member={member} />
           </>
         )}
-        {links.length > 0 && (
-          <>
-            <dt>Links</dt>
-            <dd>
-              {links.map((link, i) => (
-                <div key={`${link.direction}-${i}`}>
-                  {linkText(link)}
-                  {link.error !== null && (
-                    <>
-                      : <Name text={link.error} />
-                    </>
-                  )}
-                </div>
-              ))}
-            </dd>
-          </>
-        )}
-        <dt>Tags</dt>
-        <dd>
-          {tags.length === 0 && <span class="faint">none</span>}
-          <ul class="tags">
-            {tags.map(([tag, value]) => (
-              <li key={tag}>
-                <Name text={tag} />=<Name text={value} />
-              </li>
+      </dd>
+      <dt>Address</dt>
+      <dd class="code">{addressText(member)}</dd>
+      {path !== undefined && member.name !== self.value && !isGone(member) && (
+        <>
+          <dt>Round trip</dt>
+          <dd>
+            {path?.rtt == null ? 'unknown' : rttText(path.rtt)}
+            {path?.path != null && `, ${path.path}`}
+          </dd>
+        </>
+      )}
+      {links.length > 0 && (
+        <>
+          <dt>Links</dt>
+          <dd>
+            {links.map((link, i) => (
+              <div key={`${link.direction}-${i}`}>
+                {linkText(link)}
+                {link.error !== null && (
+                  <>
+                    : <Name text={link.error} />
+                  </>
+                )}
+              </div>
             ))}
-          </ul>
-        </dd>
-        <dt>Protocols</dt>
-        <dd>
-          Serf {rangeText(member.versions.serf)}, memberlist {rangeText(member.versions.memberlist)}
-        </dd>
-      </dl>
+          </dd>
+        </>
+      )}
+      <dt>Tags</dt>
+      <dd>
+        {tags.length === 0 && <span class="faint">none</span>}
+        <ul class="tags">
+          {tags.map(([tag, value]) => (
+            <li key={tag}>
+              <Name text={tag} />=<Name text={value} />
+            </li>
+          ))}
+        </ul>
+      </dd>
+      <dt>Protocols</dt>
+      <dd>
+        Serf {rangeText(member.versions.serf)}, memberlist {rangeText(member.versions.memberlist)}
+      </dd>
+    </dl>
+  )
+}
+
+function History({ history }: Pick<DetailsRecord, 'history'>) {
+  return (
+    <>
       <h3>History</h3>
-      {history.length === 0 && <p class="faint">No changes are remembered.</p>}
+      {history.length === 0 && <p class="empty">No changes are remembered.</p>}
       <ol class="log">
         {history.toReversed().map((entry, i) => (
           <li key={`${entry.at}-${i}`} data-tone={TONES[entry.change]}>
@@ -112,7 +138,7 @@ function Properties({ member, path, history, links }: Details) {
           </li>
         ))}
       </ol>
-    </div>
+    </>
   )
 }
 

@@ -8,25 +8,15 @@ import { useSignal } from '@preact/signals'
 import { useLayoutEffect, useRef } from 'preact/hooks'
 import { rttText } from '../page/durations.ts'
 import { CONDITIONS, type Column, type Row } from '../page/member-table.ts'
-import { NameCell, namesWidth } from './name-cell.tsx'
+import { feed } from './feed.ts'
+import { Freshness } from './freshness.tsx'
+import { NameCell, namesWidthEm } from './name-cell.tsx'
+import { condition, filter, isReversed, openDetails, selected, sortBy, sortedBy } from './navigation.ts'
+import { ObjectList } from './object-list.tsx'
 import { PresenceList } from './presence-list.tsx'
-import {
-  condition,
-  counts,
-  filter,
-  isNarrow,
-  isReversed,
-  rows,
-  selected,
-  sortBy,
-  sortedBy,
-  table,
-} from './store.ts'
-import { Ago, addressText, Name, StatusIcon } from './texts.tsx'
-
-const ROW_HEIGHT = { wide: 36, narrow: 60 }
-/** Rows above and below those in sight, so that scrolling shows no gaps. */
-const OVERSCAN_ROWS = 8
+import { counts, paths, rows, table } from './store.ts'
+import { addressText, LastChange, Name, StatusIcon } from './texts.tsx'
+import { useVisibleRows } from './visible-rows.ts'
 
 const COLUMNS: readonly [Column | undefined, string][] = [
   ['name', 'Member'],
@@ -39,7 +29,7 @@ const COLUMNS: readonly [Column | undefined, string][] = [
 
 export function MemberList() {
   return (
-    <section class="card members" aria-labelledby="members-title">
+    <section class="card members" aria-labelledby="members-title" data-state={feed.state.value}>
       <h2 id="members-title" class="unseen">
         Members
       </h2>
@@ -47,7 +37,7 @@ export function MemberList() {
         <input
           type="search"
           aria-label="Filter members"
-          placeholder="Filter by name, address, tag …"
+          placeholder="Filter by name, tag, status"
           autocomplete="off"
           spellcheck={false}
           value={filter}
@@ -55,10 +45,15 @@ export function MemberList() {
             filter.value = currentTarget.value
           }}
         />
-        <Conditions />
+        {feed.value !== undefined && <Conditions />}
       </div>
+      <Freshness of={feed} subject="members" />
+      {feed.state.value === 'current' && paths.failure !== undefined && (
+        <Freshness of={paths} subject="round trips" />
+      )}
       <Table />
       <PresenceList />
+      <ObjectList />
     </section>
   )
 }
@@ -87,9 +82,7 @@ function Conditions() {
 }
 
 function Table() {
-  const body = useRef<HTMLDivElement>(null)
-  const scrolled = useSignal(0)
-  const height = useSignal(800)
+  const list = useRef<HTMLDivElement>(null)
   /**
    * The focused row. It stays rendered when it is scrolled out of view, or the keyboard focus would
    * be lost.
@@ -97,58 +90,38 @@ function Table() {
   const active = useSignal<string | undefined>(undefined)
   const isMoved = useRef(false)
   const all = rows.value
-  const rowHeight = isNarrow.value ? ROW_HEIGHT.narrow : ROW_HEIGHT.wide
+  const { first, last, perPage } = useVisibleRows(list, all.length)
   const activeIndex = Math.max(
     all.findIndex(({ member }) => member.name === active.value),
     0,
   )
 
+  // A row also loses the focus when a new order moves its element.
+  const hadFocus = list.current?.contains(document.activeElement) === true
   useLayoutEffect(() => {
-    const element = body.current
-    if (element === null) return
-    const observer = new ResizeObserver(() => {
-      height.value = element.clientHeight
-    })
-    observer.observe(element)
-    return () => observer.disconnect()
-  }, [height])
-
-  useLayoutEffect(() => {
-    if (!isMoved.current) return
+    const row = list.current?.querySelector<HTMLElement>('[tabindex="0"]')
+    if (isMoved.current || (hadFocus && document.activeElement === document.body))
+      row?.focus({ preventScroll: true })
+    if (isMoved.current) row?.scrollIntoView({ block: 'nearest' })
     isMoved.current = false
-    body.current?.querySelector<HTMLElement>('[tabindex="0"]')?.focus({ preventScroll: true })
   })
 
-  const moveTo = (index: number) => {
-    const target = Math.min(Math.max(index, 0), all.length - 1)
-    const element = body.current
-    if (element === null || target < 0) return
-    const [top, bottom] = [target * rowHeight, (target + 1) * rowHeight]
-    if (top < element.scrollTop) element.scrollTop = top
-    else if (bottom > element.scrollTop + height.value) element.scrollTop = bottom - height.value
-    scrolled.value = element.scrollTop
-    active.value = all[target].member.name
-    isMoved.current = true
-  }
-
   const press = (event: KeyboardEvent) => {
-    const page = Math.max(Math.floor(height.value / rowHeight) - 1, 1)
     const targets: Record<string, number> = {
       ArrowDown: activeIndex + 1,
       ArrowUp: activeIndex - 1,
-      PageDown: activeIndex + page,
-      PageUp: activeIndex - page,
+      PageDown: activeIndex + perPage,
+      PageUp: activeIndex - perPage,
       Home: 0,
       End: all.length - 1,
     }
-    if (event.key in targets) moveTo(targets[event.key])
-    else if (event.key === 'Enter' || event.key === ' ') selected.value = all[activeIndex]?.member.name
-    else return
+    if (!(event.key in targets) || all.length === 0) return
     event.preventDefault()
+    const { name } = all[Math.min(Math.max(targets[event.key], 0), all.length - 1)].member
+    isMoved.current = name !== active.value
+    active.value = name
   }
 
-  const first = Math.max(Math.floor(scrolled.value / rowHeight) - OVERSCAN_ROWS, 0)
-  const last = Math.min(Math.ceil((scrolled.value + height.value) / rowHeight) + OVERSCAN_ROWS, all.length)
   const shown = Array.from({ length: Math.max(last - first, 0) }, (_, i) => first + i)
   if (all.length > 0 && activeIndex < first) shown.unshift(activeIndex)
   else if (activeIndex >= last && activeIndex < all.length) shown.push(activeIndex)
@@ -160,7 +133,8 @@ function Table() {
       aria-label="Members"
       aria-rowcount={all.length + 1}
       aria-colcount={COLUMNS.length}
-      style={{ '--names-width': `${namesWidth.value}px` }}
+      data-paths={paths.state.value}
+      style={{ '--names-width': `${namesWidthEm.value}em` }}
     >
       <div role="rowgroup">
         <div class="row head" role="row" aria-rowindex={1}>
@@ -169,26 +143,16 @@ function Table() {
           ))}
         </div>
       </div>
-      <div
-        ref={body}
-        class="body"
-        role="rowgroup"
-        onKeyDown={press}
-        onScroll={({ currentTarget }) => {
-          scrolled.value = currentTarget.scrollTop
-        }}
-      >
-        <div role="presentation" style={{ height: `${all.length * rowHeight}px` }}>
+      <div class="body" role="rowgroup" onKeyDown={press}>
+        <div ref={list} role="presentation" style={{ '--rows': all.length }}>
           {shown.map((index) => (
             <MemberRow
               key={all[index].member.name}
               row={all[index]}
               index={index}
-              top={index * rowHeight}
               isActive={index === activeIndex}
-              open={() => {
+              onFocus={() => {
                 active.value = all[index].member.name
-                selected.value = all[index].member.name
               }}
             />
           ))}
@@ -214,15 +178,13 @@ function ColumnHeader({ column, label }: { column: Column | undefined; label: st
 interface MemberRowProps {
   row: Row
   index: number
-  top: number
   isActive: boolean
-  open: () => void
+  onFocus: () => void
 }
 
-function MemberRow({ row, index, top, isActive, open }: MemberRowProps) {
+function MemberRow({ row, index, isActive, onFocus }: MemberRowProps) {
   const { member, path } = row
   return (
-    // biome-ignore lint/a11y/useKeyWithClickEvents: the table takes the keys of all its rows
     <div
       class="row"
       role="row"
@@ -230,18 +192,24 @@ function MemberRow({ row, index, top, isActive, open }: MemberRowProps) {
       aria-selected={selected.value === member.name}
       tabIndex={isActive ? 0 : -1}
       data-condition={row.condition}
-      style={{ top: `${top}px` }}
-      onClick={open}
+      style={{ '--index': index }}
+      onFocus={onFocus}
+      onClick={({ currentTarget }) => openDetails(member.name, currentTarget)}
+      onKeyDown={(event) => {
+        if (event.key !== 'Enter' && event.key !== ' ') return
+        event.preventDefault()
+        openDetails(member.name, event.currentTarget)
+      }}
     >
       <NameCell row={row} />
       <div role="gridcell" class="condition" data-condition={row.condition}>
         <StatusIcon condition={row.condition} /> <span>{row.condition}</span>
       </div>
-      <div role="gridcell" class="rtt">
+      <div role="gridcell" class="rtt" data-known={path?.rtt != null}>
         {path?.rtt == null ? <span class="faint">–</span> : rttText(path.rtt)}
       </div>
-      <div role="gridcell" class="change">
-        <Ago at={member.changedAt} />
+      <div role="gridcell" class="change" data-known={member.changedAt !== null && !member.isFirstSighting}>
+        <LastChange member={member} />
       </div>
       <div role="gridcell" class="tags">
         {Object.entries(member.tags).map(([tag, value]) => (

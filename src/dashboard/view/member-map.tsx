@@ -9,13 +9,19 @@ import { printable } from '../../util/printable.ts'
 import { rttText } from '../page/durations.ts'
 import { edgePoint, type Point } from '../page/map-layout.ts'
 import { CONDITIONS, type Row } from '../page/member-table.ts'
+import { feed } from './feed.ts'
+import { Freshness } from './freshness.tsx'
 import { drawMap, type Spot } from './map-drawing.ts'
-import { counts, isDark, layout, rows, selected, self, shortNames, table } from './store.ts'
+import { openDetails, selected } from './navigation.ts'
+import { counts, layout, paths, rows, self, shortNames, table } from './store.ts'
 import { Name, StatusIcon } from './texts.tsx'
 
 const HIT_RADIUS_PX = 18
 /** Changes of this time are drawn together, in milliseconds. */
 const REDRAW_DELAY_MS = 100
+
+/** The map has the statuses of the feed and the round trips, so it is current only if both are. */
+const shown = computed(() => (feed.state.value === 'current' ? paths : feed))
 
 export function MemberMap() {
   const canvas = useRef<HTMLCanvasElement>(null)
@@ -41,15 +47,18 @@ export function MemberMap() {
     }
     const observer = new ResizeObserver(redraw)
     observer.observe(element)
+    const theme = matchMedia('(prefers-color-scheme: dark)')
+    theme.addEventListener('change', redraw)
     const stop = effect(() => {
       rows.value
       layout.value
       selected.value
-      isDark.value
+      shown.value.state.value
       redraw()
     })
     return () => {
       stop()
+      theme.removeEventListener('change', redraw)
       observer.disconnect()
       clearTimeout(waiting)
     }
@@ -66,12 +75,14 @@ export function MemberMap() {
   }
 
   return (
-    <section class="card map" aria-labelledby="map-title">
+    <section class="card map" aria-labelledby="map-title" data-state={shown.value.state.value}>
       <h2 id="map-title">Round trips from here</h2>
+      <Freshness of={shown.value} subject="map" />
       <div class="plot">
         <canvas
           ref={canvas}
           role="img"
+          tabIndex={-1}
           aria-label={summary}
           onMouseMove={(event) => {
             pointed.value = nearest(event)
@@ -81,7 +92,7 @@ export function MemberMap() {
           }}
           onClick={(event) => {
             const spot = nearest(event)
-            if (spot !== undefined) selected.value = spot.row.member.name
+            if (spot !== undefined) openDetails(spot.row.member.name, event.currentTarget)
           }}
         />
         {pointed.value !== undefined && <Tip spot={pointed.value} />}
@@ -103,10 +114,10 @@ function Tip({ spot: { row, x, y } }: { spot: Spot }) {
 }
 
 function Legend() {
-  const shown = CONDITIONS.filter((condition) => counts.value[condition] > 0)
+  const present = CONDITIONS.filter((condition) => counts.value[condition] > 0)
   return (
     <ul class="legend" aria-hidden="true">
-      {shown.map((condition) => (
+      {present.map((condition) => (
         <li key={condition}>
           <StatusIcon condition={condition} /> {condition}
         </li>

@@ -9,23 +9,24 @@ import { MemberName } from './texts.tsx'
 
 const SELF_SUFFIX = ' (here)'
 /** In a narrower column, a long name has priority over the suffix. */
-const MIN_SUFFIX_COLUMN_PX = 180
-/** The same as that of `.row .member` in the style sheet. */
-const FONT = '500 14px system-ui, sans-serif'
+const MIN_SUFFIX_COLUMN_EM = 13
+const RULER_FONT_PX = 14
+/** The font of `.row .member` in the style sheet. Widths are in em, since the user decides its size. */
+const FONT = `500 ${RULER_FONT_PX}px system-ui, sans-serif`
 
 const ruler = document.createElement('canvas').getContext('2d')
 if (ruler !== null) ruler.font = FONT
 
 function widthOf(text: string): number {
   // In the table, all digits have the same width. A canvas has no such setting.
-  return Math.ceil(ruler?.measureText(text.replace(/\d/g, '0')).width ?? 0)
+  return Math.ceil(ruler?.measureText(text.replace(/\d/g, '0')).width ?? 0) / RULER_FONT_PX
 }
 
 /** The width of the column is measured with this many of the longest names. */
 const MAX_MEASURED_NAMES = 50
 
-/** The width in pixels in which names need no shortening. */
-export const namesWidth = computed(() => {
+/** The width in which names need no shortening. */
+export const namesWidthEm = computed(() => {
   const longest = names.value.toSorted((a, b) => b.length - a.length).slice(0, MAX_MEASURED_NAMES)
   return Math.max(widthOf(self.value + SELF_SUFFIX), ...longest.map(widthOf))
 })
@@ -35,15 +36,15 @@ export function NameCell({ row: { member, condition } }: { row: Row }) {
   const width = useSignal(Number.POSITIVE_INFINITY)
   useLayoutEffect(() => {
     if (cell.current === null) return
-    const observer = new ResizeObserver(([{ contentRect }]) => {
-      width.value = contentRect.width
+    const observer = new ResizeObserver(([{ contentRect, target }]) => {
+      width.value = contentRect.width / Number.parseFloat(getComputedStyle(target).fontSize)
     })
     observer.observe(cell.current)
     return () => observer.disconnect()
   }, [width])
   const hasSuffix =
     member.name === self.value &&
-    width.value >= Math.min(widthOf(member.name + SELF_SUFFIX), MIN_SUFFIX_COLUMN_PX)
+    width.value >= Math.min(widthOf(member.name + SELF_SUFFIX), MIN_SUFFIX_COLUMN_EM)
   const fits = (text: string) => widthOf(hasSuffix ? text + SELF_SUFFIX : text) <= width.value
   return (
     <div ref={cell} role="gridcell" class="member" data-condition={condition}>

@@ -1,38 +1,27 @@
 /** The presences of the serving process. It shows nothing if there are none. */
-import { useSignal } from '@preact/signals'
-import { useEffect } from 'preact/hooks'
 import type { PresenceRecord } from '../records.ts'
-import { feedState, loadPresences } from './feed.ts'
-import { selected } from './store.ts'
-import { MemberName, Name } from './texts.tsx'
+import { OptionalPiece } from './freshness.tsx'
+import { Poll } from './poll.ts'
+import { MemberLink, Name } from './texts.tsx'
 
-const POLL_INTERVAL_MS = 2_000
 const MAX_SHOWN = { presences: 200, members: 10, nameChars: 64 } as const
 
+const presences = new Poll<{ presences: readonly PresenceRecord[] }>('/v1/presences')
+
 export function PresenceList() {
-  const presences = useSignal<readonly PresenceRecord[]>([])
-  const isOpen = feedState.value === 'open'
-  useEffect(() => {
-    let isPolling = isOpen
-    const poll = async (): Promise<void> => {
-      if (!isPolling) return
-      if (!document.hidden)
-        presences.value = (await loadPresences().catch(() => undefined)) ?? presences.value
-      setTimeout(poll, POLL_INTERVAL_MS)
-    }
-    void poll()
-    return () => {
-      isPolling = false
-    }
-  }, [isOpen])
-  const all = presences.value
-  if (all.length === 0) return null
+  const all = presences.value?.presences ?? []
   const troubledFirst = [...all].sort(
     (a, b) => Math.sign(b.unreachable.length) - Math.sign(a.unreachable.length),
   )
   return (
-    <section class="presences" aria-label="Presence">
-      <table>
+    <OptionalPiece
+      of={presences}
+      subject="presences"
+      label="Presence"
+      class="counts"
+      isEmpty={all.length === 0}
+    >
+      <table data-label="Presence">
         <thead>
           <tr>
             <th scope="col">Presence</th>
@@ -46,8 +35,8 @@ export function PresenceList() {
               <th scope="row">
                 <Name text={name} limit={MAX_SHOWN.nameChars} />
               </th>
-              <td>{entries.toLocaleString()}</td>
-              <td>
+              <td data-label="Entries">{entries.toLocaleString()}</td>
+              <td data-label="Unreachable">
                 <Unreachable names={unreachable} />
               </td>
             </tr>
@@ -55,7 +44,7 @@ export function PresenceList() {
         </tbody>
       </table>
       {all.length > MAX_SHOWN.presences && <p class="empty">and {all.length - MAX_SHOWN.presences} more</p>}
-    </section>
+    </OptionalPiece>
   )
 }
 
@@ -64,16 +53,7 @@ function Unreachable({ names }: { names: readonly string[] }) {
   return (
     <>
       {names.slice(0, MAX_SHOWN.members).map((name) => (
-        <button
-          key={name}
-          type="button"
-          class="link"
-          onClick={() => {
-            selected.value = name
-          }}
-        >
-          <MemberName name={name} />
-        </button>
+        <MemberLink key={name} name={name} />
       ))}
       {names.length > MAX_SHOWN.members && `and ${names.length - MAX_SHOWN.members} more`}
     </>

@@ -1,12 +1,17 @@
-/** The state of the page. Components read it, and re-render when it changes. */
-import { batch, computed, effect, signal } from '@preact/signals'
+/** What the page knows of the cluster. Components read it, and re-render when it changes. */
+import { batch, computed, effect, signal, untracked } from '@preact/signals'
 import { eventText } from '../page/event-text.ts'
 import { type Layout, MapLayout } from '../page/map-layout.ts'
-import { CONDITIONS, type Column, type Condition, PageMemberTable } from '../page/member-table.ts'
+import { PageMemberTable, type Row } from '../page/member-table.ts'
 import { ShortNames } from '../page/short-names.ts'
-import type { EventRecord, PathRecord, SnapshotRecord } from '../records.ts'
-import { type Details, detailsOf, type Listener } from './feed.ts'
+import type { DetailsRecord, EventRecord, PathRecord, SnapshotRecord } from '../records.ts'
+import { clockOffset, tick } from './clock.ts'
+import { feed, isFeedDown, type Listener } from './feed.ts'
+import { condition, filter, isReversed, selected, sortedBy } from './navigation.ts'
+import { Poll } from './poll.ts'
 
+/** The polling interval for round trips. It grows per member, since each makes the response longer. */
+const PATHS_INTERVAL_MS = { all: 4_000, member: 5 }
 /** Events that the page keeps. */
 const MAX_EVENTS = 200
 /** For screen readers, more concurrent failures than this are counted instead of named. */
@@ -16,8 +21,6 @@ export interface ShownEvent {
   readonly key: number
   readonly event: EventRecord
 }
-
-// State of the cluster
 
 export const table = new PageMemberTable()
 /** A change counter for the table, which is not a signal itself. */
@@ -30,26 +33,17 @@ export const self = signal('')
 /** The newest first. */
 export const events = signal<readonly ShownEvent[]>([])
 export const layout = signal<Layout>({ rings: [], points: new Map() })
-/** The time of the serving member, in whole seconds. */
-export const now = signal(Date.now())
 /** For screen readers. */
 export const announcement = signal('')
-export const details = signal<Details | 'gone' | undefined>(undefined)
+/** Whether another process has taken over the page, until the user dismisses that. */
+export const hasBegunAnew = signal(false)
 
-// State of the view
-
-export type View = 'members' | 'map' | 'events'
-
-export const view = signal<View>('members')
-export const filter = signal('')
-export const condition = signal<Condition | undefined>(undefined)
-export const sortedBy = signal<Column>('condition')
-export const isReversed = signal(false)
-/** The member whose history is open. */
-export const selected = signal<string | undefined>(undefined)
-
-export const isNarrow = mediaSignal('(max-width: 820px)')
-export const isDark = mediaSignal('(prefers-color-scheme: dark)')
+export const paths = new Poll<{ paths: readonly PathRecord[] }>(
+  '/v1/coordinates',
+  ({ paths }) => PATHS_INTERVAL_MS.all + paths.length * PATHS_INTERVAL_MS.member,
+)
+/** Each selection gets a poll of its own, so that no data appears under another member's name. */
+export const details = signal<{ name: string; poll: Poll<DetailsRecord> } | undefined>(undefined)
 
 export const counts = computed(() => {
   revision.value
@@ -66,10 +60,14 @@ export const rows = computed(() => {
   })
 })
 
+export function rowOf(name: string): Row | undefined {
+  revision.value
+  return table.row(name)
+}
+
 // Changes
 
 const mapLayout = new MapLayout()
-let clockOffset = 0
 let lastKey = 0
 /** Events queued for the next frame, so that a burst is rendered once. */
 let waiting: EventRecord[] = []
@@ -77,16 +75,17 @@ let waiting: EventRecord[] = []
 export const listener: Listener = {
   snapshot(snapshot: SnapshotRecord) {
     waiting = []
-    clockOffset = snapshot.now - Date.now()
     batch(() => {
+      clockOffset.value = snapshot.now - Date.now()
+      if (feed.value !== undefined && feed.value.since !== snapshot.since) hasBegunAnew.value = true
       self.value = snapshot.self
       table.replace(snapshot)
       updateNames()
       events.value = snapshot.events.map(shown).reverse()
       revision.value += 1
       tick()
+      details.value?.poll.refresh()
     })
-    void loadDetails()
   },
   event(event: EventRecord) {
     waiting.push(event)
@@ -94,13 +93,6 @@ export const listener: Listener = {
     // A page in the background has no frames, but its title counts failures.
     if (document.hidden) setTimeout(applyWaiting)
     else requestAnimationFrame(applyWaiting)
-  },
-  paths(paths: readonly PathRecord[]) {
-    batch(() => {
-      table.locate(paths)
-      layout.value = mapLayout.layOut(paths, self.value)
-      revision.value += 1
-    })
   },
 }
 
@@ -117,7 +109,7 @@ function applyWaiting(): void {
     tick()
     announce(fresh)
   })
-  if (fresh.some((event) => isAbout(event, selected.value))) void loadDetails()
+  if (fresh.some((event) => isAbout(event, selected.value))) details.value?.poll.refresh()
 }
 
 function updateNames(): void {
@@ -143,70 +135,30 @@ function isAbout(event: EventRecord, name: string | undefined): boolean {
   return 'member' in event && event.member === name
 }
 
-async function loadDetails(): Promise<void> {
-  const name = selected.value
-  if (name === undefined) return
-  const loaded = await detailsOf(name).catch(() => details.value)
-  if (selected.value === name) details.value = loaded ?? 'gone'
-}
-
-export function sortBy(column: Column): void {
-  batch(() => {
-    isReversed.value = sortedBy.value === column && !isReversed.value
-    sortedBy.value = column
-  })
-}
-
-function tick(): void {
-  now.value = Date.now() + clockOffset
-}
-
-setInterval(tick, 1_000)
-// The counters of links change without an event.
-setInterval(() => document.hidden || void loadDetails(), 3_000)
-
-function mediaSignal(query: string) {
-  const media = matchMedia(query)
-  const matches = signal(media.matches)
-  media.addEventListener('change', () => {
-    matches.value = media.matches
-  })
-  return matches
-}
-
-// The URL holds the current view, so that it survives reloads and can be shared
-
-function readAddress(): void {
-  const fields = new URLSearchParams(location.hash.slice(1))
-  batch(() => {
-    filter.value = fields.get('filter') ?? ''
-    condition.value = CONDITIONS.find((one) => one === fields.get('status'))
-    selected.value = fields.get('member') ?? undefined
-  })
-}
-
-readAddress()
-addEventListener('popstate', readAddress)
-
 effect(() => {
-  const fields = new URLSearchParams()
-  if (filter.value !== '') fields.set('filter', filter.value)
-  if (condition.value !== undefined) fields.set('status', condition.value)
-  if (selected.value !== undefined) fields.set('member', selected.value)
-  const hash = fields.size === 0 ? '' : `#${fields}`
-  if (hash === location.hash) return
-  const isOpening = selected.value !== undefined && !location.hash.includes('member=')
-  // The browser's back button closes the history of a member.
-  history[isOpening ? 'pushState' : 'replaceState'](null, '', hash || location.pathname + location.search)
+  const [records, snapshot] = [paths.value?.paths, feed.value]
+  if (records === undefined || snapshot === undefined) return
+  untracked(() => {
+    table.locate(records)
+    layout.value = mapLayout.layOut(records, snapshot.self)
+    revision.value += 1
+  })
 })
 
 effect(() => {
-  if (selected.value === undefined) details.value = undefined
-  else void loadDetails()
+  const name = selected.value
+  if (name === undefined) return undefined
+  const poll = new Poll<DetailsRecord>(`/v1/members/${encodeURIComponent(name)}`)
+  details.value = { name, poll }
+  return () => {
+    poll.stop()
+    details.value = undefined
+  }
 })
 
 effect(() => {
   const { failed } = counts.value
+  const marks = [...(isFeedDown.value ? ['not live'] : []), ...(failed > 0 ? [`${failed} failed`] : [])]
   const name = self.value === '' ? 'Folkmoot' : `${self.value} · Folkmoot`
-  document.title = failed === 0 ? name : `(${failed} failed) ${name}`
+  document.title = marks.length === 0 ? name : `(${marks.join(', ')}) ${name}`
 })

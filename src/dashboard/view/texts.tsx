@@ -3,7 +3,10 @@
 import { printable } from '../../util/printable.ts'
 import { durationText } from '../page/durations.ts'
 import type { Condition } from '../page/member-table.ts'
-import { now, shortNames } from './store.ts'
+import type { MemberRecord } from '../records.ts'
+import { now } from './clock.ts'
+import { openDetails } from './navigation.ts'
+import { shortNames } from './store.ts'
 
 /**
  * A string from a member. It is always rendered as text, and cannot change the direction of other
@@ -38,6 +41,15 @@ export function MemberName({ name, fits = (text) => text.length <= MAX_NAME_CHAR
   )
 }
 
+/** The name of a member as a button that opens its details. */
+export function MemberLink({ name }: { name: string }) {
+  return (
+    <button type="button" class="link" onClick={({ currentTarget }) => openDetails(name, currentTarget)}>
+      <MemberName name={name} />
+    </button>
+  )
+}
+
 export function addressText({ address, port }: { address: string; port: number }): string {
   return address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`
 }
@@ -67,6 +79,16 @@ export function Ago({ at }: { at: number | null }) {
     <time dateTime={new Date(at).toISOString()} title={DATE_FORMAT.format(at)}>
       {durationText(now.value - at)} ago
     </time>
+  )
+}
+
+/** A member that was first seen a moment ago may have been running for weeks. */
+export function LastChange({ member: { changedAt, isFirstSighting } }: { member: MemberRecord }) {
+  if (changedAt === null || !isFirstSighting) return <Ago at={changedAt} />
+  return (
+    <span class="faint" title={`No change since it was first seen, on ${DATE_FORMAT.format(changedAt)}`}>
+      known {durationText(now.value - changedAt)}
+    </span>
   )
 }
 

@@ -23,7 +23,10 @@ const QUIET = [
 /** Longest wait for a change of a page, on a busy machine. */
 const PAGE_TIMEOUT_MS = 60_000
 
-export type OpenOptions = Pick<BrowserContextOptions, 'viewport' | 'colorScheme' | 'deviceScaleFactor'>
+export type OpenOptions = Pick<
+  BrowserContextOptions,
+  'viewport' | 'colorScheme' | 'deviceScaleFactor' | 'ignoreHTTPSErrors'
+>
 
 /** One for all tests of a file, with an empty profile. */
 let browser: Promise<Browser> | undefined

@@ -7,53 +7,24 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { mkdirSync } from 'node:fs'
-import { createServer, type Server } from 'node:http'
-import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
-import { describe, type TestContext, test } from 'node:test'
+import { describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Cluster } from 'folkmoot'
-import { dashboard } from 'folkmoot/dashboard'
-import type { Page } from 'playwright-core'
 import { withMethods } from '../../../src/mail/payload.ts'
 import { eventually } from '../../support/eventually.ts'
 import { addressOf } from '../../support/local.ts'
 import { startMember, tolerantMember } from '../../support/members.ts'
-import { freePort } from '../../support/networks/addresses.ts'
 import { openLoop } from '../../support/overload/loops.ts'
 import { IS_RELEASE } from '../../support/scale.ts'
 import { localPair } from '../links/members.ts'
 import { open, withoutBrowser } from './browser.ts'
+import { rowOf, seen, serve } from './served.ts'
 import { SimulatedCluster } from './simulated-cluster.ts'
 
 const screenshots = process.env.SCREENSHOTS ?? join(import.meta.dirname, '..', '..', '..', 'screenshots')
 
-interface Served {
-  readonly url: string
-  readonly server: Server
-}
-
-async function serve(t: TestContext, cluster: Cluster, options: { token?: string } = {}): Promise<Served> {
-  const handler = dashboard(cluster, options.token === undefined ? { open: true } : options)
-  // No outgoing connection takes this port while a test has closed the server.
-  const port = await freePort('127.0.0.1')
-  const server = createServer((request, response) => handler(request, response)).listen(port, '127.0.0.1')
-  await once(server, 'listening')
-  t.after(() => {
-    server.closeAllConnections()
-    server.close()
-  })
-  return { url: `http://127.0.0.1:${port}/`, server }
-}
-
 const userEvent = (name: string, payload: string) =>
   withMethods({ type: 'user-event', name, payload: Buffer.from(payload), lamportTime: 1, coalesce: false })
-
-/** The row of a member in the table. */
-const rowOf = (page: Page, name: string) =>
-  page.getByRole('row').filter({ has: page.locator('.member').getByText(name, { exact: true }) })
-const seen = (page: Page, name: string, condition: string) =>
-  rowOf(page, name).filter({ hasText: condition }).waitFor()
 
 /** Three data centres, in different directions. */
 function positions(count: number) {
@@ -172,15 +143,13 @@ describe('the page', { skip: withoutBrowser }, () => {
 
   test('resumes after a lost connection without missing an event', async (t) => {
     const sim = new SimulatedCluster('web-1', positions(6))
-    const { url, server } = await serve(t, sim.cluster)
-    const page = await open(t, url)
+    const server = await serve(t, sim.cluster)
+    const page = await open(t, server.url)
     await page.getByText('live', { exact: true }).waitFor()
-    const { port } = server.address() as AddressInfo
-    server.close()
-    server.closeAllConnections()
-    await page.getByText(/no connection since/).waitFor()
+    server.fail('gone')
+    await page.getByText('not live').waitFor()
     sim.fail('web-4', 'db-2')
-    server.listen(port, '127.0.0.1')
+    server.recover()
     await page.getByText('live', { exact: true }).waitFor()
     await seen(page, 'web-4', 'failed')
     const lines = page.getByRole('listitem').filter({ hasText: 'web-4 failed · suspected by db-2' })

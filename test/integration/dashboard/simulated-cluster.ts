@@ -5,6 +5,9 @@
 
 import type { Cluster } from '../../../src/cluster/cluster.ts'
 import type { ClusterEvent, MemberEvent } from '../../../src/cluster/event-types.ts'
+import { INTERNALS } from '../../../src/cluster/internals.ts'
+import type { KindSummary } from '../../../src/cluster/object-kinds.ts'
+import type { JobSummary } from '../../../src/links/monitoring/job-monitor.ts'
 import type { LinkInfo } from '../../../src/links/types.ts'
 import type { Change, HistoryEntry } from '../../../src/mail/history-entry.ts'
 import type { Member, MemberStatus } from '../../../src/mail/member.ts'
@@ -30,6 +33,15 @@ export class SimulatedCluster {
   readonly state = 'alive'
   /** What `links()` returns. */
   linked: LinkInfo[] = []
+  jobs: JobSummary[] = []
+  readonly kinds = new Map<string, { summary(): KindSummary }>()
+  readonly presences = new Map<string, { size: number; unreachable: string[] }>()
+  readonly [INTERNALS] = {
+    missingSeeds: async () => [],
+    jobSummaries: () => this.jobs,
+    presences: this.presences,
+    objects: { kinds: this.kinds },
+  }
   readonly #self: string
   readonly #members = new Map<string, Member>()
   readonly #positions = new Map<string, Position>()

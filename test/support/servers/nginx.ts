@@ -8,16 +8,24 @@ import { folderOf } from '../local.ts'
 import { freePort, freshIp } from '../networks/addresses.ts'
 import { kill, killAtExit } from '../processes/child-process.ts'
 import { withoutProgram } from '../tools.ts'
+import { createCertificate } from './certificates.ts'
 
 /** Debian's path, which only root has in `PATH`. */
 const NGINX = '/usr/sbin/nginx'
 
 export const withoutNginx: string | false = withoutProgram(NGINX)
 
-/** Resolves with the URL under which nginx serves `upstream`. */
-export async function startNginx(t: TestContext, upstream: string, directives = ''): Promise<string> {
+/** Resolves with the URL under which nginx serves `upstream`. For HTTPS, its certificate is self-signed. */
+export async function startNginx(
+  t: TestContext,
+  upstream: string,
+  directives = '',
+  scheme: 'http' | 'https' = 'http',
+): Promise<string> {
   const [folder, ip] = [folderOf(t), freshIp()]
   const address = `${ip}:${await freePort(ip)}`
+  const tlsAddress = scheme === 'https' ? await prepareTls(folder) : undefined
+  const tls = `listen ${tlsAddress} ssl; ssl_certificate tls.pem; ssl_certificate_key tls.pem;`
   const buffers = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi']
   writeFileSync(
     join(folder, 'nginx.conf'),
@@ -25,7 +33,7 @@ export async function startNginx(t: TestContext, upstream: string, directives = 
     http {
       access_log off; ${buffers.map((kind) => `${kind}_temp_path ${kind};`).join(' ')}
       server {
-        listen ${address};
+        listen ${address}; ${tlsAddress === undefined ? '' : tls}
         location = /started { return 204; }
         location / { proxy_pass ${upstream}; ${directives} }
       }
@@ -40,5 +48,13 @@ export async function startNginx(t: TestContext, upstream: string, directives = 
     () => `nginx listens: ${output}`,
     () => fetch(`http://${address}/started`).catch(() => undefined),
   )
-  return `http://${address}`
+  return `${scheme}://${tlsAddress ?? address}`
+}
+
+/** Writes the certificate with its key, and returns a free address. */
+async function prepareTls(folder: string): Promise<string> {
+  const { cert, key } = createCertificate('nginx')
+  writeFileSync(join(folder, 'tls.pem'), cert + key)
+  const ip = freshIp()
+  return `${ip}:${await freePort(ip)}`
 }

@@ -10,7 +10,7 @@ function entry(name: string, change: Change, ago: number, accuser = ''): History
 }
 
 test('names the member that suspected a failed one first', () => {
-  const view = new ClusterView('a', 'e')
+  const view = new ClusterView('a', 'e', 0)
   view.apply({ type: 'members', members: [memberRecord('a'), memberRecord('b'), memberRecord('c')] }, 1_000)
   const history = [entry('b', 'suspect', 50, 'c'), entry('b', 'dead', 0, 'a')]
   view.learn(history, 2_000)
@@ -23,7 +23,7 @@ test('names the member that suspected a failed one first', () => {
 })
 
 test('takes each entry of the history once', () => {
-  const view = new ClusterView('a', 'e')
+  const view = new ClusterView('a', 'e', 0)
   view.apply({ type: 'members', members: [memberRecord('a'), memberRecord('b')] }, 0)
   view.learn([entry('b', 'suspect', 10, 'a')], 1_000)
   view.learn([entry('b', 'suspect', 1_009, 'a')], 2_000)
@@ -35,7 +35,7 @@ test('takes each entry of the history once', () => {
 })
 
 test('reports a refutation for a suspected member, but not for a failed one', () => {
-  const view = new ClusterView('a', 'e')
+  const view = new ClusterView('a', 'e', 0)
   view.apply({ type: 'members', members: [memberRecord('a'), memberRecord('b'), memberRecord('c')] }, 0)
   const back = [entry('b', 'suspect', 30, 'c'), entry('b', 'alive', 20)]
   const returned = [entry('c', 'suspect', 10, 'b'), entry('c', 'dead', 5, 'b'), entry('c', 'alive', 1)]
@@ -48,7 +48,7 @@ test('reports a refutation for a suspected member, but not for a failed one', ()
 })
 
 test('takes the times of earlier changes from the member history', () => {
-  const view = new ClusterView('a', 'e')
+  const view = new ClusterView('a', 'e', 0)
   view.apply({ type: 'members', members: [memberRecord('a'), memberRecord('b')] }, 10_000)
   view.learn([entry('b', 'alive', 9_000), entry('b', 'left', 6_000), entry('b', 'alive', 4_000)], 10_000)
   assert.deepEqual(
@@ -57,8 +57,27 @@ test('takes the times of earlier changes from the member history', () => {
   )
 })
 
+test('tells the first sighting of a member from a change', () => {
+  const view = new ClusterView('a', 'e', 9_000)
+  const firstSeen = () =>
+    view.members().flatMap(({ name, isFirstSighting }) => (isFirstSighting ? [name] : []))
+  const members = ['a', 'b', 'c', 'd'].map((name) => memberRecord(name))
+  view.apply({ type: 'members', members }, 10_000)
+  view.learn(
+    [entry('b', 'alive', 9), entry('c', 'alive', 8), entry('c', 'alive', 7), entry('d', 'left', 6)],
+    10_000,
+  )
+  assert.deepEqual(firstSeen(), ['b'])
+  view.apply({ type: 'members', members }, 10_001)
+  view.apply({ type: 'member-join', members: [memberRecord('d'), memberRecord('e')] }, 10_002)
+  assert.deepEqual(firstSeen(), ['b', 'e'])
+  view.apply({ type: 'member-update', members: [memberRecord('b')] }, 10_003)
+  assert.deepEqual(firstSeen(), ['e'])
+  assert.equal(view.snapshot(20_000).since, 9_000)
+})
+
 test('forgets reaped members, and shows payloads that are no text as base64', () => {
-  const view = new ClusterView('a', 'e')
+  const view = new ClusterView('a', 'e', 0)
   view.apply({ type: 'members', members: [memberRecord('a'), memberRecord('b')] }, 0)
   view.apply({ type: 'member-reap', members: [memberRecord('b')] }, 1)
   assert.equal(view.member('b'), undefined)
@@ -76,7 +95,7 @@ for (const [before, after, became] of [
   [{}, { zone: 'b' }, undefined],
 ] as const)
   test(`marks an update from ${JSON.stringify(before)} to ${JSON.stringify(after)} as ${became}`, () => {
-    const view = new ClusterView('a', 'e')
+    const view = new ClusterView('a', 'e', 0)
     view.apply({ type: 'members', members: [{ ...memberRecord('b'), tags: before }] }, 0)
     view.apply({ type: 'member-update', members: [{ ...memberRecord('b'), tags: after }] }, 1)
     const [update] = view.log.newest(1)

@@ -10,7 +10,7 @@ function members(...names: string[]): MemberRecord[] {
   return names.map((name) => {
     const versions = { serf: RANGE, memberlist: RANGE }
     const fields = { address: '10.0.0.1', port: 7946, status: 'alive', tags: {}, incarnation: 1 } as const
-    return { name, ...fields, versions, changedAt: null }
+    return { name, ...fields, versions, changedAt: null, isFirstSighting: false }
   })
 }
 

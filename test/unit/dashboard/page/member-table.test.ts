@@ -8,12 +8,22 @@ const ALL: Selection = { filter: '', condition: undefined, sortedBy: 'name', isR
 
 function member(name: string, tags: Record<string, string> = {}, status: Status = 'alive'): MemberRecord {
   const versions = { serf: RANGE, memberlist: RANGE }
-  return { name, address: '10.0.0.1', port: 7946, status, tags, incarnation: 1, versions, changedAt: null }
+  return {
+    name,
+    address: '10.0.0.1',
+    port: 7946,
+    status,
+    tags,
+    incarnation: 1,
+    versions,
+    changedAt: null,
+    isFirstSighting: false,
+  }
 }
 
 function tableOf(...members: MemberRecord[]): PageMemberTable {
   const table = new PageMemberTable()
-  table.replace({ self: 'a', now: 0, members, events: [] })
+  table.replace({ self: 'a', now: 0, since: 0, members, events: [] })
   return table
 }
 
@@ -58,16 +68,29 @@ test('shows a suspicion until it is refuted or the member fails, and probes that
   assert.equal(table.row('b')?.condition, 'half-open')
   table.apply({ type: 'member-failed', at: 3, members: [member('b', {}, 'failed')], accusers: ['a'] })
   assert.equal(table.counts().failed, 1)
-  assert.equal(table.row('b')?.path?.rtt, 1)
   table.apply({ type: 'member-reap', at: 4, members: [member('b')] })
   assert.equal(table.size, 1)
 })
+
+for (const [type, status] of [
+  ['member-failed', 'failed'],
+  ['member-leave', 'left'],
+] as const)
+  test(`has no round trip for a member that has ${status}, even from a late response`, () => {
+    const table = tableOf(member('a'), member('b'))
+    table.locate([path('b', 1)])
+    table.apply({ type, at: 3, members: [member('b', {}, status)] })
+    assert.equal(table.row('b')?.path, undefined)
+    table.locate([path('a', 2), path('b', 1)])
+    assert.equal(table.row('b')?.path, undefined)
+    assert.equal(table.row('a')?.path?.rtt, 2)
+  })
 
 test('derives open suspicions from the events of a snapshot', () => {
   const table = new PageMemberTable()
   const members = [member('a'), { ...member('b'), changedAt: 20 }, { ...member('c'), changedAt: 5 }]
   const suspicion = (name: string) => ({ type: 'suspect', at: 10, member: name, accuser: 'a' }) as const
-  table.replace({ self: 'a', now: 30, members, events: [suspicion('b'), suspicion('c')] })
+  table.replace({ self: 'a', now: 30, since: 0, members, events: [suspicion('b'), suspicion('c')] })
   assert.equal(table.row('b')?.condition, 'alive')
   assert.equal(table.row('c')?.condition, 'suspect')
 })

@@ -1,0 +1,50 @@
+/** Why a request of the page has failed, in words for an operator. */
+import { REFUSALS, type Refusal } from '../protocol.ts'
+
+const MAX_ERROR_CHARS = 200
+
+const PROXY_STATUSES: Readonly<Record<number, string>> = {
+  502: 'A proxy cannot reach the member',
+  504: 'A proxy got no response from the member',
+}
+
+export class Failure extends Error {
+  /** The `error` in the body of the response. */
+  readonly #error: string | undefined
+
+  constructor(reason: string, error?: string) {
+    super(reason)
+    this.#error = error
+  }
+
+  /** Whether the dashboard itself has refused the request in this way. */
+  is(refusal: Refusal): boolean {
+    return this.#error === REFUSALS[refusal].error
+  }
+}
+
+export function failureOfResponse(status: number, body: string): Failure {
+  const error = errorIn(body)
+  const reason = error?.slice(0, MAX_ERROR_CHARS) ?? PROXY_STATUSES[status] ?? 'The request has failed'
+  return new Failure(`${reason} (HTTP ${status})`, error)
+}
+
+/** For anything that a request, or the parsing of its response, has thrown. */
+export function failureOf(thrown: unknown): Failure {
+  if (thrown instanceof Failure) return thrown
+  if (thrown instanceof SyntaxError) return invalidResponse()
+  return new Failure('No connection to the server')
+}
+
+export function invalidResponse(): Failure {
+  return new Failure('The response is incomplete, or not from the dashboard')
+}
+
+function errorIn(body: string): string | undefined {
+  try {
+    const { error } = JSON.parse(body)
+    return typeof error === 'string' ? error : undefined
+  } catch {
+    return undefined
+  }
+}

@@ -1,0 +1,44 @@
+/**
+ * The filter of the member list. `role=db` matches that value of that tag, and `role=` any value.
+ * Any other term matches a whole status, or a part of a name, an address or a tag. Case is ignored.
+ */
+import type { MemberRecord } from '../records.ts'
+
+export interface Term {
+  readonly text: string
+  /** Whether it follows a minus, and so must not match. */
+  readonly isExcluded: boolean
+}
+
+/** The texts of a member in lower case. */
+export interface Searchable {
+  readonly nameAndAddress: string
+  /** Each as `role=db`. */
+  readonly tags: readonly string[]
+}
+
+/** Spaces separate the terms, except between double quotes. */
+export function parseFilter(filter: string): Term[] {
+  const words = filter.toLowerCase().match(/(?:[^\s"]|"[^"]*"?)+/g) ?? []
+  return words
+    .map((word) => ({ text: word.replace(/^-|"/g, ''), isExcluded: word.startsWith('-') }))
+    .filter(({ text }) => text !== '')
+}
+
+export function searchableOf({ name, address, port, tags }: MemberRecord): Searchable {
+  return {
+    nameAndAddress: `${name}\n${address}:${port}`.toLowerCase(),
+    tags: Object.entries(tags).map(([tag, value]) => `${tag}=${value}`.toLowerCase()),
+  }
+}
+
+export function matchesAll(terms: readonly Term[], member: Searchable, status: string): boolean {
+  return terms.every(({ text, isExcluded }) => matches(text, member, status) !== isExcluded)
+}
+
+function matches(text: string, { nameAndAddress, tags }: Searchable, status: string): boolean {
+  if (text === status || nameAndAddress.includes(text)) return true
+  const equalsAt = text.indexOf('=')
+  if (equalsAt < 0) return tags.some((tag) => tag.includes(text))
+  return equalsAt === text.length - 1 ? tags.some((tag) => tag.startsWith(text)) : tags.includes(text)
+}

@@ -1,0 +1,26 @@
+/** What the server and its page agree on, besides the records. */
+
+/** An idle stream of events gets a comment this often, so that its reader can tell it from a dead one. */
+export const HEARTBEAT_INTERVAL_MS = 5_000
+
+/** A header of the stream of events. It is present if the dashboard has a token, so that a reader can sign out. */
+export const SESSION_HEADER = 'folkmoot-session'
+
+/** The page recognizes these by their text, since a proxy can respond with the same status. */
+export const REFUSALS = {
+  token: { status: 401, error: 'A token is needed: Authorization: Bearer TOKEN' },
+  closed: {
+    status: 403,
+    error: 'Open on this machine only. Set http_token in the configuration to allow remote access',
+  },
+  foreign: {
+    status: 403,
+    error:
+      'Refused: the request comes from a page of another site, or a proxy has not forwarded the Host header with its port',
+  },
+  unknownMember: { status: 404, error: 'There is no member of this name' },
+  full: { status: 503, error: 'Too many readers' },
+  shutDown: { status: 503, error: 'The member that serves this dashboard has shut down' },
+} as const
+
+export type Refusal = keyof typeof REFUSALS

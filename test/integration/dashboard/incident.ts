@@ -1,0 +1,30 @@
+/** A cluster in trouble: a failed member, jobs that wait, a presence that misses a member, and a hung object. */
+import { NO_WORKER_ADVICE } from '../../../src/links/monitoring/job-findings.ts'
+import { SimulatedCluster } from './simulated-cluster.ts'
+
+export const TOPIC = 'render-monthly-invoices'
+
+/** `web-1` serves the page, and `worker-1` has failed. */
+export function simulateIncident(webs = 2): SimulatedCluster {
+  const web = (i: number) => [`web-${i + 1}`, { rtt: i / 3, direction: i * 67, tags: { role: 'web' } }]
+  const sim = new SimulatedCluster('web-1', {
+    ...Object.fromEntries(Array.from({ length: webs }, (_, i) => web(i))),
+    'db-1': { rtt: 11, direction: 120, tags: { role: 'db', disk: 'first' } },
+    'db-2': { rtt: 14, direction: 200, tags: { role: 'db-replica', disk: 'second' } },
+    'worker-1': { rtt: 3, direction: 300, tags: { role: 'worker' } },
+  })
+  sim.fail('worker-1', 'db-1')
+  const text = `14 job(s) wait, the oldest for 42 s, and a job failed 1 s ago. ${NO_WORKER_ADVICE}`
+  sim.jobs = [
+    {
+      topic: TOPIC,
+      queue: { waitingJobs: 14, oldestWaitMs: 42_000, usableWorkers: 0, avoidedWorkers: 0 },
+      places: null,
+      findings: [{ level: 'problem', cause: 'no worker', text }],
+    },
+  ]
+  sim.presences.set('online', { size: 1_204, unreachable: ['db-2'] })
+  const counts = { holders: 3, open: 12_480, kept: 52, maxObjects: 100_000, waiting: 7, hung: 1, unsaved: 0 }
+  sim.kinds.set('documents', { summary: () => ({ isHolder: true, ...counts }) })
+  return sim
+}

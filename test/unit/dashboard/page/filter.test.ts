@@ -1,0 +1,41 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { matchesAll, parseFilter, searchableOf } from '../../../../src/dashboard/page/filter.ts'
+import { memberRecord } from '../../../support/member-record.ts'
+
+const MEMBERS = [
+  ['one', 'alive', { role: 'db' }],
+  ['two', 'alive', { role: 'db-copy', note: 'Two  words' }],
+  ['six', 'failed', { subrole: 'db', key: 'x=y=', 역할: '주 서버' }],
+  ['n=1', 'half-open', {}],
+] as const
+
+for (const [filter, expected] of [
+  ['role=db', 'one'],
+  ['ROLE=DB', 'one'],
+  ['-role=db', 'two six n=1'],
+  ['role=d', ''],
+  ['role=', 'one two'],
+  ['key=x=y=', 'six'],
+  ['key=x=', ''],
+  ['db', 'one two six'],
+  ['a', ''],
+  ['fail', ''],
+  ['alive', 'one two'],
+  ['-alive -half-open', 'six'],
+  ['note="two  words"', 'two'],
+  ['-"역할=주 서버" db', 'one two'],
+  ['"two  w', 'two'],
+  ['db-copy', 'two'],
+  ['n=1', 'n=1'],
+  ['0.1:79 - ""', 'one two six n=1'],
+])
+  test(`the filter ${filter} matches ${expected || 'no member'}`, () => {
+    const found = MEMBERS.filter(([name, status, tags]) => {
+      const { protocol, ...member } = memberRecord(name)
+      const versions = { serf: protocol, memberlist: protocol }
+      const searchable = searchableOf({ ...member, tags, versions, changedAt: null, isFirstSighting: false })
+      return matchesAll(parseFilter(filter), searchable, status)
+    })
+    assert.equal(found.map(([name]) => name).join(' '), expected)
+  })
