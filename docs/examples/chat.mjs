@@ -11,7 +11,7 @@ import { prepareHandOver } from './hand-over.mjs'
 
 /** A user stays online this long after a connection has closed, so that a reload goes unnoticed. */
 const OFFLINE_DELAY_MS = 5_000
-const MAX_LENGTH = { user: 40, text: 2_000 }
+const MAX_LENGTH = { user: 40, id: 40, text: 2_000 }
 
 const { NAME, HOST, PORT, CLUSTER_PORT, SEEDS } = process.env
 
@@ -45,8 +45,19 @@ const handOver = prepareHandOver(io)
 
 // Each connection is an entry under the name of its user. The entries of a crashed instance vanish.
 const online = await presence(cluster, 'online', { tags })
+
+/** Two users can have the same name, so an entry's value is the ID of its user. */
 const users = () =>
-  [...online.keys()].sort().map((user) => ({ user, instance: online.get(user).at(-1)?.name }))
+  [...online.keys()].sort().flatMap((user) => {
+    const instances = new Map(online.get(user).map(({ value, name }) => [value, name]))
+    return [...instances].map(([userId, instance]) => ({ user, userId, instance }))
+  })
+
+/**
+ * @param {unknown} value
+ * @param {number} maxLength
+ */
+const textOf = (value, maxLength) => (typeof value === 'string' ? value.trim().slice(0, maxLength) : '')
 
 let isUpdateScheduled = false
 online.on('change', async () => {
@@ -61,14 +72,27 @@ online.on('change', async () => {
 
 let lastRemoval = Promise.resolve()
 io.on('connection', (socket) => {
-  const name = socket.handshake.auth.user
-  const user = (typeof name === 'string' && name.trim().slice(0, MAX_LENGTH.user)) || 'anonymous'
+  // A real application takes both from its sign-in.
+  const userId = textOf(socket.handshake.auth.userId, MAX_LENGTH.id)
+  let user = textOf(socket.handshake.auth.user, MAX_LENGTH.user) || 'anonymous'
+  let entry = online.add(user, userId)
   socket.on('message', (text, ack) => {
     if (typeof text !== 'string') return
-    io.emit('message', { id: randomUUID(), user, text: text.slice(0, MAX_LENGTH.text), at: Date.now() })
+    io.emit('message', {
+      id: randomUUID(),
+      user,
+      userId,
+      text: text.slice(0, MAX_LENGTH.text),
+      at: Date.now(),
+    })
     if (typeof ack === 'function') ack()
   })
-  const entry = online.add(user, null)
+  socket.on('rename', (name) => {
+    user = textOf(name, MAX_LENGTH.user) || user
+    entry.remove()
+    entry = online.add(user, userId)
+    socket.emit('renamed', user)
+  })
   socket.on('disconnect', () => {
     lastRemoval = sleep(OFFLINE_DELAY_MS).then(entry.remove)
   })
@@ -83,4 +107,5 @@ async function until() {
 }
 
 handleSignals(cluster, { server, drain: { until } })
-server.listen(Number(PORT), HOST, () => console.log(`${NAME} is ready at http://${HOST}:${PORT}`))
+// Browsers must use the load balancer, so that they can move to another instance.
+server.listen(Number(PORT), HOST, () => console.log(`${NAME} is ready`))

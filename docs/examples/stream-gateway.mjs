@@ -1,6 +1,7 @@
 /** Streams a worker's answer to a browser with server-sent events. Start it with `node run.mjs stream`. */
 import { readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
+import { text } from 'node:stream/consumers'
 import { pipeline } from 'node:stream/promises'
 import { Cluster, handleSignals, RequestFailed } from 'folkmoot'
 
@@ -10,6 +11,8 @@ const JOB_TIMEOUT_MS = 100_000
 const MAX_WAIT_MS = 80_000
 /** Proxies close a silent response: nginx does so after 60 s. */
 const HEARTBEAT_INTERVAL_MS = 15_000
+/** Room for the 8,000 characters that the page allows, in any language. */
+const MAX_PROMPT_BYTES = 32_000
 const EVENT_HEADERS = {
   'content-type': 'text/event-stream',
   'cache-control': 'no-store',
@@ -31,9 +34,9 @@ const cluster = await Cluster.create({
  * JSON keeps a line break in the text from ending the event.
  *
  * @param {string} type
- * @param {string} text
+ * @param {string} data
  */
-const event = (type, text) => `event: ${type}\ndata: ${JSON.stringify(text)}\n\n`
+const event = (type, data) => `event: ${type}\ndata: ${JSON.stringify(data)}\n\n`
 
 /**
  * @param {string} prompt
@@ -59,14 +62,20 @@ async function* eventsOf(prompt, signal) {
   }
 }
 
-const server = createServer((request, response) => {
-  const [path, ...query] = String(request.url).split('?')
+const server = createServer(async (request, response) => {
+  const [path] = String(request.url).split('?')
   if (path === '/') return response.writeHead(200, { 'content-type': 'text/html; charset=utf-8' }).end(page)
-  if (path !== '/answer') return response.writeHead(404).end()
+  if (path !== '/answer' || request.method !== 'POST') return response.writeHead(404).end()
+  // The prompt is the body, since servers and proxies refuse a long URL.
+  const length = request.headers['content-length']
+  if (length === undefined) return response.writeHead(411).end()
+  if (Number(length) > MAX_PROMPT_BYTES) return response.writeHead(413).end()
+  const prompt = await text(request).catch(() => undefined)
+  if (prompt === undefined) return response.destroy()
 
   // A closed tab cancels its job, whether that is waiting or running.
   const closed = new AbortController()
-  // Browsers ignore a line that begins with a colon.
+  // Clients ignore a line that begins with a colon.
   const heartbeat = setInterval(
     () => response.writableEnded || response.write(':\n\n'),
     HEARTBEAT_INTERVAL_MS,
@@ -76,10 +85,9 @@ const server = createServer((request, response) => {
     closed.abort()
   })
   response.writeHead(200, EVENT_HEADERS).flushHeaders()
-  const prompt = new URLSearchParams(query.join('?')).get('prompt') ?? ''
   // The pipeline lets a slow browser slow down its worker. It rejects if the browser has left.
   pipeline(eventsOf(prompt, closed.signal), response).catch(() => undefined)
 })
 
 handleSignals(cluster, { server, drain: { deadline: JOB_TIMEOUT_MS + 10_000 } })
-server.listen(Number(PORT), HOST, () => console.log(`${NAME} is ready at http://${HOST}:${PORT}`))
+server.listen(Number(PORT), HOST, () => console.log(`${NAME} is ready`))

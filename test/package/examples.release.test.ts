@@ -35,7 +35,7 @@ const CHECKS: Record<string, (t: TestContext, urls: string[], output: () => stri
     assert.deepEqual(JSON.parse(await http('GET', `${urls[1]}/lobby`)).messages, ['hello'])
   },
   async stream(_, urls) {
-    assert.match(await http('GET', `${urls[0].replace(/3001$/, '3000')}/answer?prompt=hi`), /^event: done$/m)
+    assert.match(await http('POST', `${urls[0].replace(/3001$/, '3000')}/answer`, 'hi'), /^event: done$/m)
   },
   job: (_, __, output) => eventually('a run', () => output().includes('runs the job')),
 }

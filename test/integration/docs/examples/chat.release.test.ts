@@ -85,6 +85,31 @@ test('hides a rolling deployment and a reload from its users', {
     assert.equal(await phone.evaluate('document.documentElement.scrollWidth'), 375)
   })
 
+  await t.test('keeps the conversation and the draft at a renaming, and tells namesakes apart', async () => {
+    const draft = desktop.getByLabel('Message', { exact: true })
+    const conversation = await textsOf(desktop, '.message .text')
+    await draft.fill('a draft')
+    await desktop.getByLabel('Your name').fill('<b>dan')
+    await desktop.keyboard.press('Enter')
+    const namesakes = (page: Page) => page.locator('#online li', { hasText: '<b>dan' })
+    for (const page of pages) await namesakes(page).nth(1).waitFor()
+    assert.deepEqual(await textsOf(desktop, '#online .own .name'), ['<b>dan'])
+    assert.deepEqual(await textsOf(desktop, '.message .text'), conversation)
+    assert.equal(await draft.inputValue(), 'a draft')
+
+    await desktop.getByRole('button', { name: 'Send' }).click()
+    const senderOn = (page: Page) =>
+      page.locator('.message', { hasText: 'a draft' }).locator('.name').textContent()
+    assert.equal(await senderOn(desktop), 'You')
+    assert.equal(await senderOn(phone), '<b>dan')
+
+    await phone.getByLabel('Your name').fill('eve')
+    await phone.keyboard.press('Enter')
+    await phone.locator('#online .own', { hasText: 'eve' }).waitFor()
+    await phone.reload()
+    assert.equal(await phone.locator('#online .own .name').textContent(), 'eve')
+  })
+
   await t.test('reconnects after a crash, and drops the users that do not', async (t) => {
     const status = await phone.getByRole('status').textContent()
     const crashing = room.instances.find(({ name }) => status?.endsWith(name)) ?? assert.fail()

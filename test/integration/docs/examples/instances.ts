@@ -163,8 +163,8 @@ export async function rollingRestart(
 }
 
 /** The body of a response, which must have the status 200. */
-export async function http(method: string, url: string): Promise<string> {
-  const response = await fetch(url, { method })
+export async function http(method: string, url: string, requestBody: string | null = null): Promise<string> {
+  const response = await fetch(url, { method, body: requestBody })
   const body = await response.text()
   assert.equal(response.status, 200, `${method} ${url}: ${body}`)
   return body

@@ -1,7 +1,7 @@
 /** The programs with server-sent events behind nginx, which buffers responses and cuts off silent ones. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { createServer, get } from 'node:http'
+import { createServer, request } from 'node:http'
 import { describe, type TestContext, test } from 'node:test'
 import { eventually } from '../../../support/eventually.ts'
 import { addressOf } from '../../../support/local.ts'
@@ -16,11 +16,12 @@ const READ_TIMEOUT = IS_RELEASE ? '' : 'proxy_read_timeout 22s;'
 const WORDS = ['one', '둘', 'drei']
 
 /** Requests the URL, and returns a function that waits for a text in the body. */
-function openEvents(t: TestContext, url: string): (text: string) => Promise<unknown> {
+function openEvents(t: TestContext, url: string, prompt?: string): (text: string) => Promise<unknown> {
   let body = ''
-  const request = get(url, (response) => response.setEncoding('utf8').on('data', (text) => (body += text)))
-  request.on('error', (error) => (body += error))
-  t.after(() => request.destroy())
+  const sent = request(url, { method: prompt === undefined ? 'GET' : 'POST' }).end(prompt)
+  sent.on('response', (response) => response.setEncoding('utf8').on('data', (text) => (body += text)))
+  sent.on('error', (error) => (body += error))
+  t.after(() => sent.destroy())
   return (text) =>
     eventually(
       () => `${text} in ${JSON.stringify(body)}`,
@@ -45,7 +46,7 @@ describe('behind nginx', { skip: skip || withoutNginx, concurrency: 2 }, () => {
       env: { ...env, NAME: 'gateway', CLUSTER_PORT: '0', SEEDS: addressOf(worker) },
     })
     await gateway.prints(/is ready/)
-    const receives = openEvents(t, `${await startNginx(t, url, READ_TIMEOUT)}/answer?prompt=count`)
+    const receives = openEvents(t, `${await startNginx(t, url, READ_TIMEOUT)}/answer`, 'count')
     await outlastReadTimeout(t)
 
     worker.subscribe('answer', async function* () {

@@ -11,7 +11,7 @@ import { killGroup } from '../../../support/processes/child-process.ts'
 import { root } from '../pages.ts'
 import { http, skip } from './instances.ts'
 
-test('prints the address of the chat only when a visit succeeds', { skip }, async (t) => {
+test('prints only the address of the load balancer, and only when a visit succeeds', { skip }, async (t) => {
   const cwd = programFolder()
   cpSync(join(root, 'docs', 'examples'), cwd, { recursive: true })
   const env = { ...process.env, HOST: freshIp() }
@@ -19,8 +19,10 @@ test('prints the address of the chat only when a visit succeeds', { skip }, asyn
   const end = () => killGroup(launcher)
   process.once('exit', end)
   t.after(end)
-  for await (const line of createInterface({ input: launcher.stdout }))
+  for await (const line of createInterface({ input: launcher.stdout })) {
     if (line.startsWith('Open '))
       return assert.match(await http('GET', line.slice(5)), /<title>Folkmoot chat/)
+    assert.doesNotMatch(line, /http:/)
+  }
   assert.fail('the launcher has exited')
 })

@@ -26,7 +26,9 @@ test('fails no job in a rolling restart of gateways and workers', { skip }, asyn
   async function ask({ url }: Instance, count: number): Promise<() => Promise<void>> {
     const own = Array.from({ length: count }, (_, i) => `job-${prompts.length + i}`)
     prompts.push(...own)
-    const responses = await Promise.all(own.map((prompt) => fetch(`${url}/answer?prompt=${prompt}`)))
+    const responses = await Promise.all(
+      own.map((prompt) => fetch(`${url}/answer`, { method: 'POST', body: prompt })),
+    )
     return async () => {
       for (const [i, response] of responses.entries()) {
         const body = await response.text()
@@ -77,8 +79,21 @@ test('streams to a browser', { skip: skip || withoutBrowser }, async (t) => {
     assertAnswer(String(await page.locator('article p').textContent()), prompt)
   })
 
+  await t.test('takes the longest prompt in Korean, and refuses a longer body', async () => {
+    const prompt = '한'.repeat(8_000)
+    await ask(page, prompt, 'Finished')
+    assertAnswer(String(await page.locator('article:first-child p').textContent()), prompt)
+    const response = await fetch(`${gateway.url}/answer`, { method: 'POST', body: prompt.repeat(2) })
+    assert.equal(response.status, 413)
+  })
+
+  await t.test("names the status of a proxy's refusal", async () => {
+    await page.route('**/answer', (route) => route.fulfill({ status: 502 }), { times: 1 })
+    await ask(page, 'refused', 'HTTP 502')
+  })
+
   await t.test('a line break in a prompt starts no event', async () => {
-    const body = await http('GET', `${gateway.url}/answer?prompt=%0A%0Aevent:failed%0A`)
+    const body = await http('POST', `${gateway.url}/answer`, '\n\nevent:failed\n')
     assert.doesNotMatch(body, /^event:failed/m)
   })
 
@@ -90,6 +105,7 @@ test('streams to a browser', { skip: skip || withoutBrowser }, async (t) => {
     for (const word of ['one', 'two']) await logs(`has stopped "${word}`)
     await shows(page, 'is writing')
     await page.getByRole('button', { name: 'Stop' }).click()
+    await shows(page, 'Stopped')
     await logs('has stopped "three')
   })
 
