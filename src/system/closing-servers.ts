@@ -143,7 +143,9 @@ export class ClosingServers {
     const isGraceOver = ++this.#checks >= IDLE_GRACE_CHECKS
     for (const connection of connections.values()) {
       connection.idleChecks = connection.isIdle(this.#isEndless) ? connection.idleChecks + 1 : 0
-      if (connection.idleChecks >= IDLE_GRACE_CHECKS) connection.destroy()
+      if (connection.idleChecks === IDLE_GRACE_CHECKS) connection.close()
+      // The closing handshake of a WebSocket gets a second grace.
+      else if (connection.idleChecks === 2 * IDLE_GRACE_CHECKS) connection.destroy()
       else if (isGraceOver) connection.cancelEndlessStreams(this.#isEndless)
     }
     // Without any connection, the remaining sockets are those that have not finished a TLS handshake.

@@ -3,6 +3,7 @@ import type { IncomingHttpHeaders } from 'node:http'
 import { constants, type Http2Session, type Http2Stream } from 'node:http2'
 import type { Socket } from 'node:net'
 import { closeAfter, currentResponseOf, isHttp1, lastRequestOf } from './http1-sockets.ts'
+import { closeWebSocket, destroyUpgraded } from './upgraded-sockets.ts'
 
 /** A request whose response is unfinished. */
 export interface OpenRequest {
@@ -75,7 +76,12 @@ export class HttpConnection {
   breakOffEndless(isEndless: IsEndless): void {
     const request = this.#http1Request()
     if (this.session !== undefined) this.cancelEndlessStreams(isEndless)
-    else if (!isHttp1(this.socket) || (request !== undefined && isEndless(request))) this.destroy()
+    else if (!isHttp1(this.socket) || (request !== undefined && isEndless(request))) this.close()
+  }
+
+  /** Like `destroy()`, but a WebSocket stays open for its closing handshake. */
+  close(): void {
+    if (!closeWebSocket(this.socket)) this.destroy()
   }
 
   destroy(): void {
@@ -96,12 +102,8 @@ export class HttpConnection {
 }
 
 export function destroySocket(socket: Socket): void {
-  // A proxy closes its upstream connection only at the event `end` of a WebSocket, which this causes.
-  if (!isHttp1(socket) && !socket.destroyed) {
-    socket.push(null)
-    socket.read(0)
-  }
-  socket.destroy()
+  if (isHttp1(socket)) socket.destroy()
+  else destroyUpgraded(socket)
 }
 
 /** In HTTP/2, this method opens a WebSocket or a tunnel. */

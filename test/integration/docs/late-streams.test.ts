@@ -42,7 +42,7 @@ async function requestAfterUntil(t: TestContext, code: string, path: string): Pr
 }
 
 for (const [name, code] of Object.entries({
-  'the guide to the shutdown': `${MEMBER}\n${blockWith('docs/guide/graceful-shutdown.md', 'new WebSocketServer')}\nserver.${LISTEN}`,
+  'the guide to the shutdown': `${MEMBER}\n${blockWith('docs/guide/graceful-shutdown.md', 'isEndless')}\nserver.${LISTEN}`,
   'the recipe': blockWith('docs/guide/recipes.md', '// events.mjs'),
 }))
   test(`${name} breaks off a late event stream, so that the browser reconnects`, async (t) => {

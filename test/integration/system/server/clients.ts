@@ -116,7 +116,7 @@ class Trial {
   }
 
   /**
-   * Resolves when the service has closed a WebSocket by force, and so would have closed any other
+   * Resolves when the service has closed a WebSocket by itself, and so would have closed any other
    * connection that it takes for idle. `onClosing` is called when it accepts no more connections.
    */
   async stopBeyondGrace(onClosing = (): void => undefined): Promise<void> {
@@ -173,7 +173,7 @@ const CLIENTS: Record<string, (trial: Trial) => Promise<void>> = {
     const sockets = [await trial.webSocket('/known'), await trial.webSocket('/forgotten')]
     trial.stop()
     const codes = await Promise.all(sockets.map(async (socket) => (await once(socket, 'close'))[0]))
-    assert.deepEqual(codes, [1001, 1006])
+    assert.deepEqual(codes, [4000, 1001])
   },
 
   async 'a connection without a request'(trial) {
@@ -265,11 +265,11 @@ const CLIENTS: Record<string, (trial: Trial) => Promise<void>> = {
   },
 }
 
-/** The guide's `until` and its call of `handleSignals()`. */
+/** The guide's call of `handleSignals()`. */
 function recipe(): string {
   const block = blocksOf('docs/guide/graceful-shutdown.md').find(({ code }) => code.includes('isEndless'))
   assert.ok(block)
-  return block.code.slice(block.code.indexOf('function until'))
+  return block.code.slice(block.code.indexOf('handleSignals('))
 }
 
 export function testClients(

@@ -47,7 +47,9 @@ for (const [framework, host, hasHook] of [
     const socket = new WebSocket(`ws://${host === '::1' ? '[::1]' : host}:${await service.port()}/socket`)
     t.after(() => socket.terminate())
     await once(socket, 'open')
+    const closed = once(socket, 'close')
     await stopWithClients(t, service, host)
+    assert.equal((await closed)[0], 1001)
     if (hasHook) assert.match(service.stdout, /closed when shutdown/)
   })
 

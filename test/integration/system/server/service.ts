@@ -13,7 +13,7 @@ import {
 import { createServer as createHttpsServer } from 'node:https'
 import type { AddressInfo, Server } from 'node:net'
 import type { Writable } from 'node:stream'
-import { Cluster, handleSignals } from 'folkmoot'
+import { Cluster, handleSignals, type SignalOptions } from 'folkmoot'
 import { WebSocketServer } from 'ws'
 import { createCertificate } from '../../../support/servers/certificates.ts'
 
@@ -61,15 +61,19 @@ const server = SERVERS[protocol]()
 // As in Fastify, an idle connection would outlast the drain.
 Object.assign(server, { keepAliveTimeout: 72_000 })
 
-// The recipe closes the WebSockets of the first server, and does not know the second.
+// `until` closes the WebSockets of the first server, and does not know the second.
 const [webSockets, forgotten] = [0, 1].map(() => new WebSocketServer({ noServer: true }))
 server.on('upgrade', (request: IncomingMessage, socket, head) =>
   (request.url === '/known' ? webSockets : forgotten).handleUpgrade(request, socket, head, () => undefined),
 )
 server.on('connect', (_: Http2ServerRequest, response: Http2ServerResponse) => response.writeHead(200))
 
-const scope = { handleSignals, cluster, server, webSockets }
-new Function(...Object.keys(scope), recipe)(...Object.values(scope))
+function until(): void {
+  for (const socket of webSockets.clients) socket.close(4000)
+}
+const withUntil = (member: Cluster, options: SignalOptions) =>
+  handleSignals(member, { ...options, drain: { until } })
+new Function('handleSignals', 'cluster', 'server', recipe)(withUntil, cluster, server)
 await once(server.listen({ port: 0, host: '127.0.0.1' }), 'listening')
 console.log(`port ${(server.address() as AddressInfo).port}`)
 process.on('exit', () => console.log(`handled ${handled}`))
