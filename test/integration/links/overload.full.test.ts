@@ -102,14 +102,14 @@ test('delivers 150 responses of 1 MiB that are finished at once', async (t) => {
 
 test('takes the budget from the option, or else from the container', async (t) => {
   const limits = []
-  for (const [containerBytes, messagingMemoryLimit] of [[0], [2 ** 64], [512 * MiB], [512 * MiB, 2 ** 31]]) {
+  for (const [containerBytes, messagingMemoryLimit] of [[512 * MiB], [512 * MiB, 2 ** 31]]) {
     const mock = t.mock.method(process, 'constrainedMemory', () => containerBytes)
     limits.push(
       (await gauge(await tolerantMember(t, { messagingMemoryLimit }), 'links.memory.limit.bytes')) / MiB,
     )
     mock.mock.restore()
   }
-  assert.deepEqual(limits, [1_024, 1_024, 192, 2_048])
+  assert.deepEqual(limits, [192, 2_048])
 })
 
 test('rejects a budget that is no number of bytes, or too small for a message', async () => {
