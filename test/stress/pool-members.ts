@@ -2,7 +2,9 @@
  * The members of a stress run: Folkmoot in a program, alone or with others, and agents of both
  * kinds. What they receive is written into the record.
  */
+
 import { type ChildProcess, spawn } from 'node:child_process'
+import { writeFileSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ClusterOptions } from 'folkmoot'
@@ -13,7 +15,7 @@ import { inNamespace, type Machine } from '../support/networks/virtual-network.t
 import { isRunning, kill, killAtExit, wallClock } from '../support/processes/child-process.ts'
 import { MemberHost } from '../support/processes/member-host.ts'
 import type { KeyStep, News } from '../support/processes/member-program.ts'
-import { FOLKMOOT_CLI } from '../support/processes/serf-agent.ts'
+import { FOLKMOOT_CLI, RPC_TOKEN } from '../support/processes/serf-agent.ts'
 import type { MemberKind, RunRecord } from './record.ts'
 
 /** Settings that both kinds have. */
@@ -394,6 +396,11 @@ export class AgentMember implements PoolMember {
     this.#client = await this.#connect()
   }
 
+  /** Key commands need a token, so an agent with keys has one. */
+  get token(): string {
+    return this.#options.keyringFile === undefined ? '' : RPC_TOKEN
+  }
+
   #rpc(): RpcClient {
     if (this.#client === undefined) throw new Error(`${this.name} does not run`)
     return this.#client
@@ -411,6 +418,11 @@ export class AgentMember implements PoolMember {
       ...(keyringFile === undefined ? [] : [`-keyring-file=${keyringFile}`]),
       ...(config === undefined ? [] : [`-config-file=${config}`]),
     ]
+    if (this.token !== '') {
+      const file = `${keyringFile}.token.json`
+      writeFileSync(file, JSON.stringify({ rpc_auth: this.token }))
+      flags.push(`-config-file=${file}`)
+    }
     const program = this.kind === 'serf' ? ['serf'] : [process.execPath, ...FLAGS, FOLKMOOT_CLI]
     const [command, ...args] = [...inNamespace(this.machine.namespace), ...program, 'agent', ...flags]
     const child = spawn(command, args, { stdio: ['ignore', 'pipe', 'pipe'] })
@@ -440,7 +452,7 @@ export class AgentMember implements PoolMember {
     const endsAt = performance.now() + START_TIMEOUT
     for (;;) {
       try {
-        return await dialAgent(this.rpc, '')
+        return await dialAgent(this.rpc, this.token)
       } catch (error) {
         if (performance.now() > endsAt || !isRunning(this.#child)) throw error
         await sleep(50)

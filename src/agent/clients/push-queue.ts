@@ -8,6 +8,8 @@
 export interface ClientSocket {
   /** `ip:port` of the client, for the log. */
   readonly peer: string
+  /** Whether it came through a socket file or a named pipe, which only the user of this process can open. */
+  readonly isPrivate?: boolean
   write(bytes: Uint8Array): void
   /** Bytes that were written and not yet sent. */
   waiting(): number

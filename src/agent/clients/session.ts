@@ -31,6 +31,8 @@ const MAX_PRE_AUTH_BYTES = 512
 const MAX_REQUEST_BYTES = 1024 * 1024
 /** Milliseconds before the response to a wrong token. This slows down guessing. */
 const WRONG_TOKEN_DELAY_MS = 250
+const TOKEN_REQUIRED =
+  'Key commands need a token: set rpc_auth in the configuration of the agent, or the option token of serveAgent()'
 
 export class RpcSession implements Caller {
   readonly agent: ServedCluster
@@ -172,6 +174,8 @@ export class RpcSession implements Caller {
       if (error instanceof HangUp) return this.#onFault(`Failed to evaluate request: ${error.message}`)
       answer(messageOf(error), error instanceof RpcError ? error.body : undefined)
     }
+    // A client that gets here has sent the token, if there is one.
+    if (command.needsTrust && !this.#needsAuth && !this.#link.isPrivate) return answer(TOKEN_REQUIRED)
     let outcome: unknown
     try {
       outcome = command.run(this, request)

@@ -95,6 +95,7 @@ export class RpcListener {
     socket.setNoDelay(true)
     const session = new RpcSession(agent, {
       peer: socket.remotePort === undefined ? 'local socket' : `${socket.remoteAddress}:${socket.remotePort}`,
+      isPrivate: typeof this.#server.address() === 'string',
       write: (bytes) => {
         socket.write(bytes)
       },

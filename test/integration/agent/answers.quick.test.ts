@@ -41,6 +41,7 @@ const agent: Agent = Object.assign(Object.create(null), {
 function connected(): RpcClient {
   const session = new RpcSession(agent, {
     peer: 'test',
+    isPrivate: true,
     write: (bytes) => setImmediate(() => client.onData(bytes)),
     waiting: () => 0,
     pause: () => undefined,

@@ -3,6 +3,7 @@
  * this program under the same name. Both print the same, end with the same status, and cause the
  * same events in handlers.
  */
+
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -13,11 +14,11 @@ import { eventually } from '../../support/eventually.ts'
 import { temporaryFolder } from '../../support/local.ts'
 import { VirtualNetwork, withoutNamespaces } from '../../support/networks/virtual-network.ts'
 import { killAtExit } from '../../support/processes/child-process.ts'
-import { FOLKMOOT_CLI, type Program, withoutSerf } from '../../support/processes/serf-agent.ts'
+import { FOLKMOOT_CLI, type Program, RPC_TOKEN, withoutSerf } from '../../support/processes/serf-agent.ts'
 
 const AGENTS = [
   'serf agent -node=foo -bind=127.0.0.1:5000 -config-file=agent.json -event-handler=handler.sh',
-  'serf agent -node=bar -bind=127.0.0.1:5001 -rpc-addr=127.0.0.1:7374',
+  'serf agent -node=bar -bind=127.0.0.1:5001 -rpc-addr=127.0.0.1:7374 -config-file=token.json',
 ]
 /** From Serf's pages on the first steps, on each command, and on event handlers. */
 const COMMANDS = [
@@ -49,8 +50,10 @@ const COMMANDS = [
 const FILES: Record<string, string> = {
   'agent.json': JSON.stringify({
     tags: { role: 'load-balancer', datacenter: 'east' },
+    rpc_auth: RPC_TOKEN,
     event_handlers: ['user:deploy=deploy.sh', 'query:load=echo 0.42'],
   }),
+  'token.json': JSON.stringify({ rpc_auth: RPC_TOKEN }),
   'handler.sh': '#!/bin/sh\n{ echo "$SERF_EVENT $SERF_USER_EVENT$SERF_QUERY_NAME:"; cat; } >>received\n',
   'deploy.sh': '#!/bin/sh\n{ echo "deploying"; cat; } >>received\n',
 }
@@ -68,7 +71,7 @@ async function runCommands(t: TestContext, kind: Program): Promise<Outcome> {
     const program = `#!/bin/sh\nexec "${process.execPath}" "${FOLKMOOT_CLI}" "$@"\n`
     writeFileSync(join(folder, 'serf'), program, { mode: 0o755 })
   }
-  const env = { ...process.env, PATH: `${folder}${delimiter}${process.env.PATH}` }
+  const env = { ...process.env, SERF_RPC_AUTH: RPC_TOKEN, PATH: `${folder}${delimiter}${process.env.PATH}` }
   const start = (command: string) => {
     const words = ['netns', 'exec', namespace, 'sh', '-c', command]
     return spawn('ip', words, { cwd: folder, env, stdio: ['ignore', 'pipe', 'pipe'] })

@@ -2,11 +2,12 @@
  * Serf's tests of its commands: this command line with an agent that has the tags of those tests,
  * or without one if the command needs none.
  */
+
 import assert from 'node:assert/strict'
 import { before, describe, test } from 'node:test'
 import { goJson } from '../../../src/agent/go/text.ts'
 import { eventually } from '../../support/eventually.ts'
-import { type Ran, SerfAgent, withoutSerf } from '../../support/processes/serf-agent.ts'
+import { type Ran, RPC_TOKEN, SerfAgent, withoutSerf } from '../../support/processes/serf-agent.ts'
 import { IS_RELEASE } from '../../support/scale.ts'
 import { suiteScope } from '../../support/suite-scope.ts'
 import { folkmoot, folkmootAt } from '../cli/in-process.ts'
@@ -70,6 +71,7 @@ describe('at an agent', () => {
       program: 'folkmoot',
       name: 'n1',
       flags: tags,
+      token: RPC_TOKEN,
     })
   })
   const at = (command: string, ...args: string[]) => folkmootAt(agent, command, ...args)
@@ -127,7 +129,7 @@ describe('at an agent', () => {
 
   test('reports that there is no key to rotate without encryption', async () => {
     const advice =
-      /\nA member without encryption has no keys to rotate\. Start every agent with -encrypt or -keyring-file first\.\n$/
+      /\nA member without encryption has no keys to rotate\. Start every agent with FOLKMOOT_KEY or -keyring-file first\.\n$/
     check(await at('keys', 'rotate'), 1, advice)
   })
 
@@ -200,6 +202,7 @@ test('TestKeysCommandRun_InstallKey, _UseKey, _UseKeyFailure, _RemoveKey, _Remov
     program: 'folkmoot',
     name: 'n1',
     flags: [`-encrypt=${KEY}`],
+    token: RPC_TOKEN,
   })
   const at = (...args: string[]) => folkmootAt(agent, 'keys', ...args)
   check(await at('-install', OTHER), 0, /Successfully installed key/)

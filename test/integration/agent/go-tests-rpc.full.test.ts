@@ -1,4 +1,5 @@
 /** Serf's tests of its RPC client and of its agent, each with an agent of this package. */
+
 import assert from 'node:assert/strict'
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
@@ -18,7 +19,7 @@ import { eventually } from '../../support/eventually.ts'
 import { temporaryFolder } from '../../support/local.ts'
 import type { Scope } from '../../support/networks/virtual-network.ts'
 import { freeze } from '../../support/processes/child-process.ts'
-import { SerfAgent } from '../../support/processes/serf-agent.ts'
+import { RPC_TOKEN, SerfAgent } from '../../support/processes/serf-agent.ts'
 import { suiteScope } from '../../support/suite-scope.ts'
 import { textOf, utf8 } from '../../support/text.ts'
 import { startPeer } from './peer.ts'
@@ -31,9 +32,9 @@ const QUERY_TIMEOUT_NS = 3_000_000_000n
 const fresh = (name: string) => join(temporaryFolder('folkmoot-rpc-'), name)
 const text = (bytes: Uint8Array | null) => textOf(bytes ?? new Uint8Array(0))
 
-async function served(t: Scope, name: string, flags: string[] = []) {
-  const agent = await SerfAgent.run(t, { program: 'folkmoot', name, flags })
-  const client = await dialAgent(agent.rpc, '')
+async function served(t: Scope, name: string, flags: string[] = [], token = '') {
+  const agent = await SerfAgent.run(t, { program: 'folkmoot', name, flags, token })
+  const client = await dialAgent(agent.rpc, token)
   t.after(() => client.close())
   return { agent, client }
 }
@@ -87,7 +88,7 @@ test('TestAgentTagsFile: tags set on one agent are those of the next that uses t
 test('TestAgentKeyringFile: loads the three keys of a file, and saves changes', async (t) => {
   const file = fresh('keys.json')
   writeFileSync(file, JSON.stringify([KEY, OTHER, THIRD]))
-  const { agent, client } = await served(t, 'n1', [`-keyring-file=${file}`])
+  const { agent, client } = await served(t, 'n1', [`-keyring-file=${file}`], RPC_TOKEN)
   assert.equal((await client.call('list-keys')).keys?.size, 3)
   await agent.prints(`Restored keyring with 3 keys from ${file}`)
   await client.call('use-key', OTHER)
@@ -235,7 +236,7 @@ async function failure(
 }
 
 test('TestRPCClient_Keys: the life of a key', async (t) => {
-  const { client } = await served(t, 'n1', [`-encrypt=${KEY}`])
+  const { client } = await served(t, 'n1', [`-encrypt=${KEY}`], RPC_TOKEN)
   const counts = async () => Object.fromEntries((await client.call('list-keys')).keys ?? [])
   assert.deepEqual(await counts(), { [KEY]: 1 })
   assert.match((await failure(client.call('use-key', OTHER))).messages.n1, /not in the keyring/)
@@ -255,13 +256,13 @@ describe('an agent that the tests share', () => {
   before(async () => {
     const handlers = [`user:deploy=cat > ${file}`, 'query:deploy=printf "$SERF_QUERY_NAME "; cat']
     const flags = handlers.map((handler) => `-event-handler=${handler}`)
-    agent = await SerfAgent.run(scope, { program: 'folkmoot', name: 'n1', flags })
+    agent = await SerfAgent.run(scope, { program: 'folkmoot', name: 'n1', flags, token: RPC_TOKEN })
     // Its own join is held back for a second, and must not appear in a stream.
     await agent.prints('Received event: member-join')
   })
 
   async function dial(t: TestContext) {
-    const client = await dialAgent(agent.rpc, '')
+    const client = await dialAgent(agent.rpc, RPC_TOKEN)
     t.after(() => client.close())
     return client
   }

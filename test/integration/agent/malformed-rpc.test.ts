@@ -2,6 +2,7 @@
  * Malformed bodies for every RPC command: a Serf agent and this one give the same answers, and hang
  * up at the same commands. The commands that only this agent has follow the same rule.
  */
+
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { connect } from 'node:net'
@@ -11,13 +12,14 @@ import { Packr } from 'msgpackr'
 import { RpcReader } from '../../../src/agent/rpc/reader.ts'
 import { eventually } from '../../support/eventually.ts'
 import { tolerantMember } from '../../support/members.ts'
-import { type Program, SerfAgent, withoutSerf } from '../../support/processes/serf-agent.ts'
+import { type Program, RPC_TOKEN, SerfAgent, withoutSerf } from '../../support/processes/serf-agent.ts'
 import { suiteScope } from '../../support/suite-scope.ts'
 import { folkmootAt } from '../cli/in-process.ts'
 
 const packr = new Packr({ useRecords: false, variableMapSize: true })
 const pack = (...values: unknown[]) => Buffer.concat(values.map((value) => packr.pack(value)))
 const HANDSHAKE = pack({ Command: 'handshake', Seq: 1 }, { Version: 1 })
+const AUTH_SEQ = 98
 /** The errors that an agent answered with, and whether it hung up. */
 interface Answers {
   errors: string[]
@@ -25,10 +27,14 @@ interface Answers {
 }
 
 /**
- * Sends bytes after a handshake, and reads until the agent hangs up or has answered the request
+ * Sends bytes after a handshake and the agent's token, and reads until the agent hangs up or has answered the request
  * with the number `last`.
  */
-async function exchange(agent: Pick<SerfAgent, 'rpc'>, bytes: Uint8Array, last: number): Promise<Answers> {
+async function exchange(
+  agent: { rpc: string; token?: string },
+  bytes: Uint8Array,
+  last: number,
+): Promise<Answers> {
   const [host, port] = agent.rpc.split(':')
   const socket = connect({ host, port: Number(port) })
   const reader = new RpcReader(1 << 20)
@@ -43,12 +49,14 @@ async function exchange(agent: Pick<SerfAgent, 'rpc'>, bytes: Uint8Array, last: 
     reader.push(chunk)
     for (let next = reader.next(); next !== undefined; next = reader.next()) {
       if (!(next.value instanceof Map) || !next.value.has('Error')) continue
+      if (Number(next.value.get('Seq')) === AUTH_SEQ) continue
       errors.push(String(next.value.get('Error')))
       if (Number(next.value.get('Seq')) === last) isAnswered = true
     }
   })
   await once(socket, 'connect')
-  socket.write(Buffer.concat([HANDSHAKE, bytes]))
+  const auth = agent.token ? [pack({ Command: 'auth', Seq: AUTH_SEQ }, { AuthKey: agent.token })] : []
+  socket.write(Buffer.concat([HANDSHAKE, ...auth, bytes]))
   await eventually('the agent hangs up or answers', () => isClosed || isAnswered, { every: 5 })
   socket.destroy()
   return { errors, isClosed }
@@ -102,7 +110,7 @@ describe('invalid bodies', { skip: withoutSerf }, () => {
   }
   before(async () => {
     for (const kind of ['folkmoot', 'serf'] as const)
-      agents.set(kind, await SerfAgent.run(scope, { program: kind, name: 'n1' }))
+      agents.set(kind, await SerfAgent.run(scope, { program: kind, name: 'n1', token: RPC_TOKEN }))
     // An agent's own join is held back for a second, and must not appear in a stream.
     for (const agent of agents.values()) await agent.prints('Received event: member-join')
   })

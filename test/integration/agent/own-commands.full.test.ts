@@ -1,4 +1,5 @@
 /** Commands and flags that Serf does not have, each in a cluster with Serf agents. */
+
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -9,7 +10,13 @@ import { describe, type TestContext, test } from 'node:test'
 import { eventually } from '../../support/eventually.ts'
 import { temporaryFolder } from '../../support/local.ts'
 import { freeze, isRunning, kill, killAtExit } from '../../support/processes/child-process.ts'
-import { FOLKMOOT_CLI, type Program, SerfAgent, withoutSerf } from '../../support/processes/serf-agent.ts'
+import {
+  FOLKMOOT_CLI,
+  type Program,
+  RPC_TOKEN,
+  SerfAgent,
+  withoutSerf,
+} from '../../support/processes/serf-agent.ts'
 import { IS_RELEASE } from '../../support/scale.ts'
 import { withoutProgram } from '../../support/tools.ts'
 import { folkmootAt } from '../cli/in-process.ts'
@@ -27,7 +34,7 @@ async function pool(
   kinds: readonly Program[],
   args: readonly string[] = [],
 ): Promise<SerfAgent[]> {
-  const first = await SerfAgent.run(t, { program: kinds[0], name: 'n1', flags: args })
+  const first = await SerfAgent.run(t, { program: kinds[0], name: 'n1', flags: args, token: RPC_TOKEN })
   const others = kinds.slice(1).map((kind, i) => {
     return SerfAgent.run(t, {
       program: kind,

@@ -2,6 +2,7 @@
  * `folkmoot/agent`: the member of a program under the command lines of Serf and Folkmoot, and
  * under `folkmoot/client`.
  */
+
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs'
@@ -15,7 +16,7 @@ import { eventually } from '../../support/eventually.ts'
 import { addressOf, folderOf } from '../../support/local.ts'
 import { startMember } from '../../support/members.ts'
 import { freshIp } from '../../support/networks/addresses.ts'
-import { type Program, Running, run, withoutSerf } from '../../support/processes/serf-agent.ts'
+import { type Program, RPC_TOKEN, Running, run, withoutSerf } from '../../support/processes/serf-agent.ts'
 import { textOf } from '../../support/text.ts'
 import { folkmoot } from '../cli/in-process.ts'
 
@@ -45,17 +46,26 @@ describe('the member of a program', { concurrency: 2 }, () => {
   for (const program of ['serf', 'folkmoot'] as const) {
     const skip = program === 'serf' && withoutSerf
     test(`obeys the command line of ${program}`, { skip }, async (t) => {
-      const { cluster, agent, command } = await served(t, {}, { encryptionKeys: [KEY], threads: 'per-actor' })
+      const { cluster, agent, command } = await served(
+        t,
+        { token: RPC_TOKEN },
+        { encryptionKeys: [KEY], threads: 'per-actor' },
+      )
       const other = await startMember(t, { nodeName: 'db', encryptionKeys: [KEY] })
       const succeeds = async (name: string, ...args: string[]) => {
-        const { text, exit } = await command(program, name, ...args)
+        const { text, exit } = await command(program, name, `-rpc-auth=${RPC_TOKEN}`, ...args)
         assert.equal(exit, 0, `${name}: ${text}`)
         return text
       }
       await succeeds('join', addressOf(other))
       assert.match(await succeeds('members'), /^db .*alive.*\nweb .*alive/)
 
-      const monitor = new Running(program, ['monitor', `-rpc-addr=${agent.address}`, '-log-level=debug'])
+      const monitor = new Running(program, [
+        'monitor',
+        `-rpc-addr=${agent.address}`,
+        `-rpc-auth=${RPC_TOKEN}`,
+        '-log-level=debug',
+      ])
       t.after(() => monitor.kill())
       await monitor.prints('Accepted client')
       const heard = once(other, 'user-event')
@@ -76,7 +86,7 @@ describe('the member of a program', { concurrency: 2 }, () => {
       await succeeds('force-leave', 'db')
       assert.equal(cluster.member('db')?.status, 'left')
 
-      const refused = await command(program, 'leave')
+      const refused = await command(program, 'leave', `-rpc-auth=${RPC_TOKEN}`)
       assert.match(refused.text, /this member belongs to an application, and leaves when it exits/)
       assert.deepEqual([refused.exit, cluster.state], [1, 'alive'])
     })

@@ -4,20 +4,23 @@
  * Times, ports, measurements and Lamport times may differ. The events of the recording are
  * caused again meanwhile.
  */
+
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { existsSync, writeFileSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { connect, type Socket } from 'node:net'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { before, describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { Packr } from 'msgpackr'
 import { RpcReader } from '../../../src/agent/rpc/reader.ts'
 import { eventually } from '../../support/eventually.ts'
 import { folderOf } from '../../support/local.ts'
-import { SerfAgent, withoutSerf } from '../../support/processes/serf-agent.ts'
+import { RPC_TOKEN, SerfAgent, withoutSerf } from '../../support/processes/serf-agent.ts'
 import { suiteScope } from '../../support/suite-scope.ts'
 import { bytesOf, type Step, type Transcript, transcripts } from '../../support/transcripts.ts'
 import { folkmootAt } from '../cli/in-process.ts'
+import { startPeer } from './peer.ts'
 
 /** Fields whose texts must be equal. All others are compared by type. */
 const EXACT_FIELDS = new Set(['Error', 'Event', 'Type', 'Name'])
@@ -165,9 +168,7 @@ describe('recordings', { skip: withoutSerf }, () => {
 
   before(async () => {
     const key = 'T9jncgl9mbLus+baTTa7q7nPSUrXwbDi2dhbtqir37s='
-    const auth = join(folderOf(scope), 'agent.json')
-    writeFileSync(auth, '{"rpc_auth":"open-sesame"}')
-    const joined = join(dirname(auth), 'joined')
+    const joined = join(folderOf(scope), 'joined')
     const handlers = ['query:load=echo 1.02', `member-join=grep ^bravo && touch ${joined}`].map(
       (handler) => `-event-handler=${handler}`,
     )
@@ -184,13 +185,16 @@ describe('recordings', { skip: withoutSerf }, () => {
     agents.auth = await SerfAgent.run(scope, {
       program: 'folkmoot',
       name: 'guard',
-      flags: [`-config-file=${auth}`],
+      token: RPC_TOKEN,
     })
     agents.vault = await SerfAgent.run(scope, {
       program: 'folkmoot',
       name: 'vault',
       flags: [`-encrypt=${key}`],
+      token: RPC_TOKEN,
     })
+    agents.plain = await SerfAgent.run(scope, { program: 'folkmoot', name: 'plain', token: RPC_TOKEN })
+    await (await startPeer(scope, 'peer')).join([agents.plain.address])
     const isMeasured = async () => (await folkmootAt(agents.alpha, 'rtt', 'bravo')).exit === 0
     await eventually('alpha has the coordinate of bravo', isMeasured)
     // Joins are held back for a second, and must not appear in a stream.
@@ -217,9 +221,13 @@ describe('recordings', { skip: withoutSerf }, () => {
   for (const transcript of transcripts) {
     const { name, how } = transcript
     if (name in SKIPPED || name.includes('doomed') || /doomed|delta/.test(how)) continue
-    const who = how.includes('open-sesame') ? 'auth' : how.includes('agent vault') ? 'vault' : 'alpha'
+    const who = how.includes(RPC_TOKEN) ? 'auth' : how.includes('agent vault') ? 'vault' : 'alpha'
     test(`answers the recording ${name}`, { timeout: 60_000 }, () => {
-      return replay(agents[who], adapted(transcript, agents.bravo.ip), CAUSES[name] ?? [])
+      const recording = adapted(
+        name.startsWith('keys-') ? withToken(transcript) : transcript,
+        agents.bravo.ip,
+      )
+      return replay(agents[name === 'keys-encryption-off' ? 'plain' : who], recording, CAUSES[name] ?? [])
     })
   }
 })
@@ -237,4 +245,16 @@ function adapted(transcript: Transcript, ip: string): Transcript {
     return { ...step, hex }
   })
   return { ...transcript, sequence }
+}
+
+/** The recording with the command `auth` after its handshake, which Serf does not need for key commands. */
+function withToken(transcript: Transcript): Transcript {
+  const packr = new Packr({ useRecords: false, variableMapSize: true })
+  const stepOf = (from: Step['from'], ...decoded: object[]): Step => {
+    return { from, decoded, hex: decoded.map((value) => packr.pack(value).toString('hex')).join('') }
+  }
+  const request = stepOf('client', { Command: 'auth', Seq: 99 }, { AuthKey: RPC_TOKEN })
+  const response = stepOf('agent', { Error: '', Seq: 99 })
+  const afterHandshake = transcript.sequence.findIndex(({ from }) => from === 'agent') + 1
+  return { ...transcript, sequence: transcript.sequence.toSpliced(afterHandshake, 0, request, response) }
 }

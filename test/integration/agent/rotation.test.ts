@@ -1,10 +1,11 @@
 /**
  * `keys rotate` with a failed member. The output names the next step, and that step works.
  */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { eventually } from '../../support/eventually.ts'
-import { SerfAgent, withoutSerf } from '../../support/processes/serf-agent.ts'
+import { RPC_TOKEN, SerfAgent, withoutSerf } from '../../support/processes/serf-agent.ts'
 import { folkmootAt } from '../cli/in-process.ts'
 
 const KEY = Buffer.alloc(32, 1).toString('base64')
@@ -13,7 +14,7 @@ test('stops a key rotation until a dead member is forced to leave', {
   skip: withoutSerf,
 }, async (t) => {
   const options = [`-encrypt=${KEY}`]
-  const one = await SerfAgent.run(t, { program: 'folkmoot', name: 'n1', flags: options })
+  const one = await SerfAgent.run(t, { program: 'folkmoot', name: 'n1', flags: options, token: RPC_TOKEN })
   const real = await SerfAgent.run(t, { program: 'serf', name: 'n2', flags: options })
   const dead = await SerfAgent.run(t, { program: 'serf', name: 'n3', flags: options })
   for (const agent of [real, dead]) assert.equal((await agent.command('serf', 'join', one.ip)).exit, 0)

@@ -2,6 +2,7 @@
  * A Serf agent and one of this package go through the same steps. Console, log and the input of
  * handlers must be the same, except for addresses, times and measurements.
  */
+
 import assert from 'node:assert/strict'
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -9,7 +10,7 @@ import { describe, type TestContext, test } from 'node:test'
 import { eventually } from '../../support/eventually.ts'
 import { temporaryFolder } from '../../support/local.ts'
 import { freshIp } from '../../support/networks/addresses.ts'
-import { type Program, SerfAgent, withoutSerf } from '../../support/processes/serf-agent.ts'
+import { type Program, RPC_TOKEN, SerfAgent, withoutSerf } from '../../support/processes/serf-agent.ts'
 import { IS_RELEASE } from '../../support/scale.ts'
 import { folkmootAt } from '../cli/in-process.ts'
 
@@ -236,6 +237,7 @@ describe('beside a real agent', { concurrency: 2 }, () => {
       const agent = await SerfAgent.run(t, {
         program: kind,
         name: 'n1',
+        token: RPC_TOKEN,
         flags: [
           '-log-level=debug',
           `-encrypt=${KEY}`,

@@ -3,10 +3,18 @@
  * equal once addresses, times and measurements are masked. Each agent is in a cluster with
  * one other Serf agent.
  */
+
 import assert from 'node:assert/strict'
 import { before, describe, type TestContext, test } from 'node:test'
 import { eventually } from '../../support/eventually.ts'
-import { type Program, type Ran, run, SerfAgent, withoutSerf } from '../../support/processes/serf-agent.ts'
+import {
+  type Program,
+  type Ran,
+  RPC_TOKEN,
+  run,
+  SerfAgent,
+  withoutSerf,
+} from '../../support/processes/serf-agent.ts'
 import { IS_RELEASE } from '../../support/scale.ts'
 import { suiteScope } from '../../support/suite-scope.ts'
 import { inAnyOrder } from '../../support/transcripts.ts'
@@ -119,7 +127,12 @@ describe('the matrix', { skip: withoutSerf }, () => {
 
   before(async () => {
     for (const kind of KINDS) {
-      const agent = await SerfAgent.run(scope, { program: kind, name: 'n1', flags: AGENT_ARGS })
+      const agent = await SerfAgent.run(scope, {
+        program: kind,
+        name: 'n1',
+        flags: AGENT_ARGS,
+        token: RPC_TOKEN,
+      })
       agents.set(kind, agent)
       const args = [
         '-tag',

@@ -1,10 +1,12 @@
 /** An unset shell variable in quotes is an empty argument. It must never select a default that changes the cluster. */
+
 import assert from 'node:assert/strict'
+import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { serveAgent } from 'folkmoot/agent'
 import { allCommands } from '../../../src/cli/commands/index.ts'
 import { eventually } from '../../support/eventually.ts'
-import { addressOf } from '../../support/local.ts'
+import { addressOf, folderOf } from '../../support/local.ts'
 import { tolerantMember } from '../../support/members.ts'
 import { run } from '../../support/processes/serf-agent.ts'
 import { InProcessCommand } from './in-process.ts'
@@ -23,7 +25,7 @@ async function startAgent(t: TestContext) {
     received.push('leave')
     throw new Error('this member stays for the test')
   }
-  const agent = await serveAgent(cluster, { address: '127.0.0.1:0', leave })
+  const agent = await serveAgent(cluster, { address: join(folderOf(t), 'rpc'), leave })
   t.after(() => agent.close())
   return {
     cluster,

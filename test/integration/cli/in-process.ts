@@ -58,6 +58,10 @@ export function folkmoot(...args: string[]): Promise<Ran> {
 }
 
 /** Runs a command with an agent on loopback. */
-export function folkmootAt({ rpc }: { rpc: string }, command: string, ...args: string[]): Promise<Ran> {
-  return folkmoot(command, `-rpc-addr=${rpc}`, ...args)
+export function folkmootAt(
+  { rpc, token = '' }: { rpc: string; token?: string },
+  command: string,
+  ...args: string[]
+): Promise<Ran> {
+  return folkmoot(command, `-rpc-addr=${rpc}`, ...(token === '' ? [] : [`-rpc-auth=${token}`]), ...args)
 }

@@ -1,4 +1,5 @@
 /** `folkmoot keys` while encryption is being turned on, and with flags where a key is expected. */
+
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { serveAgent } from 'folkmoot/agent'
@@ -6,6 +7,7 @@ import { agentFlags } from '../../../src/agent/config/settings.ts'
 import { parseFlags } from '../../../src/agent/go/flags.ts'
 import { addressOf } from '../../support/local.ts'
 import { tolerantMember } from '../../support/members.ts'
+import { RPC_TOKEN } from '../../support/processes/serf-agent.ts'
 import { folkmootAt, InProcessCommand } from './in-process.ts'
 
 test('does not list a member as failed because it accepts unencrypted messages', async (t) => {
@@ -13,9 +15,9 @@ test('does not list a member as failed because it accepts unencrypted messages',
   const ahead = await tolerantMember(t, { ...options, nodeName: 'ahead' })
   const behind = await tolerantMember(t, { ...options, nodeName: 'behind', verifyOutgoing: false })
   await ahead.join([addressOf(behind)])
-  const agent = await serveAgent(ahead, { address: '127.0.0.1:0' })
+  const agent = await serveAgent(ahead, { address: '127.0.0.1:0', token: RPC_TOKEN })
   t.after(() => agent.close())
-  const { stdout, exit } = await folkmootAt({ rpc: agent.address }, 'keys', '-list')
+  const { stdout, exit } = await folkmootAt({ rpc: agent.address, token: RPC_TOKEN }, 'keys', '-list')
   assert.equal(exit, 1)
   assert.match(stdout, /^failed: +behind +verifyOutgoing is off/m)
   assert.doesNotMatch(stdout, /^failed: +ahead/m)
@@ -25,13 +27,14 @@ const [OLD, NEW] = [1, 2].map((byte) => Buffer.alloc(32, byte).toString('base64'
 
 async function startAgent(t: TestContext) {
   const cluster = await tolerantMember(t, { encryptionKeys: [OLD] })
-  const agent = await serveAgent(cluster, { address: '127.0.0.1:0' })
+  const agent = await serveAgent(cluster, { address: '127.0.0.1:0', token: RPC_TOKEN })
   t.after(() => agent.close())
   return {
     address: agent.address,
     keys: async () => Object.keys((await cluster.keys.list()).keys),
     /** Runs a command for which this agent replaces the default address. */
-    run: (...args: string[]) => new InProcessCommand(args, { SERF_RPC_ADDR: agent.address }).ended,
+    run: (...args: string[]) =>
+      new InProcessCommand(args, { SERF_RPC_ADDR: agent.address, SERF_RPC_AUTH: RPC_TOKEN }).ended,
   }
 }
 

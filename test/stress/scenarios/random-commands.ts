@@ -111,7 +111,12 @@ class Operator {
     program: Program = this.#pool.pick(this.#programs),
   ): Promise<string> {
     this.count += 1
-    const { stdout, stderr, exit } = await run(program, [command, `-rpc-addr=${agent.rpc}`, ...args])
+    const { stdout, stderr, exit } = await run(program, [
+      command,
+      `-rpc-addr=${agent.rpc}`,
+      `-rpc-auth=${agent.token}`,
+      ...args,
+    ])
     if (exit !== 0)
       throw new Error(`${program} ${command} ${args.join(' ')} at ${agent.name}: ${stdout}${stderr}`)
     return stdout

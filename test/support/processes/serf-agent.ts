@@ -2,12 +2,15 @@
  * Agents as processes: Serf's, and those of this package in their place. Either command line can be
  * used with them. They end after the test.
  */
+
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { checkout } from '../checkout.ts'
 import { eventually } from '../eventually.ts'
+import { folderOf } from '../local.ts'
 import { freePort, freshIp } from '../networks/addresses.ts'
 import { inNamespace, type Scope } from '../networks/virtual-network.ts'
 import { IS_CI } from '../scale.ts'
@@ -138,6 +141,8 @@ const PORT = 7946
 /** The default address of an agent for commands. */
 const DEFAULT_RPC = '127.0.0.1:7373'
 
+export const RPC_TOKEN = 'open-sesame'
+
 export interface AgentOptions extends RunOptions {
   /** `serf` if it is missing. */
   program?: Program
@@ -148,6 +153,8 @@ export interface AgentOptions extends RunOptions {
    */
   ip?: string
   flags?: readonly string[]
+  /** Its `rpc_auth`, which the key commands of a Folkmoot agent need. */
+  token?: string
 }
 
 /** Settings for tests of members, with suitable defaults. */
@@ -177,10 +184,11 @@ export class SerfAgent extends Running implements TestMember {
   /** The gossip address as `ip:port`. */
   readonly address: string
   readonly rpc: string
+  readonly token: string
   readonly #namespace: string
 
   private constructor(
-    { program = 'serf', name, flags = [], env = {}, namespace = '' }: AgentOptions,
+    { program = 'serf', name, flags = [], env = {}, namespace = '', token = '' }: AgentOptions,
     address: string,
     rpc: string,
   ) {
@@ -194,6 +202,7 @@ export class SerfAgent extends Running implements TestMember {
     this.address = address
     this.ip = address.replace(/:\d+$/, '')
     this.rpc = rpc
+    this.token = token
     this.#namespace = namespace
   }
 
@@ -204,7 +213,8 @@ export class SerfAgent extends Running implements TestMember {
   static async run(t: Scope, options: AgentOptions): Promise<SerfAgent> {
     const { namespace = '', ip = namespace === '' ? freshIp() : '' } = options
     const rpc = namespace === '' ? `${ip}:${await freePort(ip)}` : DEFAULT_RPC
-    return new SerfAgent(options, ip === '' ? '' : `${ip}:${PORT}`, rpc).#started(t)
+    const flags = [...(options.flags ?? []), ...tokenFlags(t, options.token)]
+    return new SerfAgent({ ...options, flags }, ip === '' ? '' : `${ip}:${PORT}`, rpc).#started(t)
   }
 
   /** Starts a Serf agent on loopback with a detailed log. It is killed after the test. */
@@ -224,7 +234,10 @@ export class SerfAgent extends Running implements TestMember {
 
   /** Runs a command of either command line with this agent. */
   command(program: Program, command: string, ...args: string[]): Promise<Ran> {
-    return run(program, [command, `-rpc-addr=${this.rpc}`, ...args], { namespace: this.#namespace })
+    return run(program, [command, `-rpc-addr=${this.rpc}`, ...args], {
+      namespace: this.#namespace,
+      env: { SERF_RPC_AUTH: this.token },
+    })
   }
 
   async #serf(command: string, ...args: string[]): Promise<string> {
@@ -361,12 +374,22 @@ export class SerfAgent extends Running implements TestMember {
 
   /** Follows its events, with the monitor of either command line, until the test ends. */
   async monitor(t: Scope, program: Program = 'serf', ...flags: string[]): Promise<Monitor> {
-    const monitor = new Monitor(program, ['monitor', `-rpc-addr=${this.rpc}`, ...flags])
+    const monitor = new Monitor(program, ['monitor', `-rpc-addr=${this.rpc}`, ...flags], {
+      env: { SERF_RPC_AUTH: this.token },
+    })
     t.after(() => monitor.kill())
     // The monitor subscribes to events and then to the log. After the first log line it has both.
     await eventually(`the monitor of ${this.name} is attached`, () => monitor.output.length > 0)
     return monitor
   }
+}
+
+/** Only a configuration file can set the token. */
+function tokenFlags(t: Scope, token = ''): string[] {
+  if (token === '') return []
+  const file = join(folderOf(t), 'token.json')
+  writeFileSync(file, JSON.stringify({ rpc_auth: token }))
+  return [`-config-file=${file}`]
 }
 
 function flagsOf(options: Omit<SerfOptions, 'name' | 'bind'>): string[] {
