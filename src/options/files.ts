@@ -16,13 +16,14 @@ export interface FileOptions {
    */
   rejoinAfterLeave?: boolean | undefined
   /**
-   * A file that persists the tags, as a JSON object of strings. If it exists, it overrides `tags`,
-   * with a warning if they differ. `setTags()` writes it before broadcasting.
+   * A file that persists the tags, as a JSON object of strings. It overrides `tags`, unless that
+   * option has changed since the previous start. `setTags()` writes it before broadcasting.
    */
   tagsFile?: string | undefined
   /**
-   * A file that persists the keys, as a JSON array of base64 strings, primary key first. If it
-   * exists, it overrides `encryptionKeys`. Each change is written before it is confirmed.
+   * A file that persists the keys, as a JSON array of base64 strings, primary key first. It
+   * overrides `encryptionKeys`, unless that option has changed since the previous start. Each change
+   * is written before it is confirmed.
    */
   keyringFile?: string | undefined
 }

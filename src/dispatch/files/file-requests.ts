@@ -72,3 +72,13 @@ export class FileRequests {
     this.#start(operation)
   }
 }
+
+type ReadResult = { ok: true; bytes: Uint8Array | undefined } | FileError
+
+/** `bytes` is undefined if there is no path or no file. */
+export function readIfThere(files: FileRequests, path: string, onRead: (outcome: ReadResult) => void): void {
+  if (path === '') return onRead({ ok: true, bytes: undefined })
+  files.read(path, (outcome) =>
+    onRead(!outcome.ok && outcome.code === 'ENOENT' ? { ok: true, bytes: undefined } : outcome),
+  )
+}

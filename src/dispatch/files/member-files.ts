@@ -8,19 +8,21 @@ import { FileUnreadable, FileUnwritable, TagsTooLarge } from '../../errors/error
 import { serializeError } from '../../errors/serialize.ts'
 import { firstWake, type Reply, type TimedComponent } from '../../mail/actor.ts'
 import type { DispatchCommand, RestoredState } from '../../mail/commands.ts'
-import type { FileOutcome, ToDispatch } from '../../mail/mail.ts'
-import type { Settings } from '../../options/options.ts'
-import { withoutReservedTags, withStartingTag } from '../../options/reserved-tags.ts'
+import type { ToDispatch } from '../../mail/mail.ts'
+import type { PersistedOptions, Settings } from '../../options/options.ts'
+import { withStartingTag } from '../../options/reserved-tags.ts'
+import { isEqual } from '../../util/bytes.ts'
 import { showWarning } from '../../util/log-limiter.ts'
 import { encodeTags, MAX_TAGS_BYTES } from '../../wire/tags.ts'
 import type { DispatchContext } from '../context.ts'
 import type { Facades } from '../delivery/facades.ts'
-import type { FileRequests } from './file-requests.ts'
+import { type FileRequests, readIfThere } from './file-requests.ts'
 import type { LocalKeyring } from './keyring.ts'
-import { readKeyring } from './keyring.ts'
+import { KEYRING_MODE, readKeyring, writeKeyring } from './keyring.ts'
+import { reconcile } from './option-fingerprint.ts'
 import { Snapshot } from './snapshot.ts'
 import { SnapshotGate } from './snapshot-gate.ts'
-import { readTags, TAGS_MODE, tagDifferences, writeTags } from './tags-file.ts'
+import { changeableTags, readTags, TAGS_MODE, tagDifferences, writeTags } from './tags-file.ts'
 
 type Mail<Type extends ToDispatch['type']> = Extract<ToDispatch, { type: Type }>
 /** Commands whose reply waits for a file to be read or written. */
@@ -127,45 +129,77 @@ export class MemberFiles implements TimedComponent {
   #restore(reply: (answer: Reply<RestoredState>) => void): void {
     readFiles(this.#context.settings, this.#files, this.#snapshot, (answer) => {
       if (!answer.ok) return reply(answer)
-      const { tags } = answer.value.restored
-      if (tags !== undefined) this.#restoreTags(tags)
-      this.#restoreKeys(answer.value, reply)
+      const { keys, restored } = answer.value
+      const finish = (error?: Error) => reply(error ? failed(error) : { ok: true, value: restored, after: 0 })
+      this.#restoreTags(restored, (error) => (error ? finish(error) : this.#restoreKeys(keys, finish)))
     })
   }
 
-  /**
-   * The tags in the file override those in the options. This logs a warning, because a new version
-   * of an application could otherwise silently announce its old tags.
-   */
-  #restoreTags(tags: Readonly<Record<string, string>>): void {
-    const { settings, environment } = this.#context
-    const { tagsFile, tags: option } = settings
-    this.tags = tags
-    const hasOption = Object.keys(withoutReservedTags(option)).length > 0
-    const differences = hasOption ? tagDifferences(tags, option) : ''
-    if (differences === '') return
-    const where = `this member announces the tags of ${tagsFile}, not those of the option tags`
-    showWarning(environment, `${where}: ${differences}. setTags() changes them`)
+  /** The options as the application has passed them. */
+  get #options(): PersistedOptions {
+    const { settings } = this.#context
+    return settings.optionsAtStart ?? settings
   }
 
-  /** Replies once the detector and gossip have the keys, since the sockets are bound next. */
-  #restoreKeys({ keys, restored }: RestoredFiles, reply: (answer: Reply<RestoredState>) => void): void {
+  /** Removes the tags of the file from `restored` if the option is newer. */
+  #restoreTags(restored: RestoredState, done: (error?: Error) => void): void {
     const { settings, environment } = this.#context
-    const { keyringFile, encryptionKeys } = settings
-    const done = () => reply({ ok: true, value: restored, after: 0 })
-    if (keyringFile === '') return done()
-    if (keys !== undefined) {
-      if (encryptionKeys.length > 0)
-        environment.log('info', `using the keys in ${keyringFile} instead of encryptionKeys`)
-      return this.#keyring.begin(keys, done)
-    }
-    if (encryptionKeys.length === 0) {
-      const reason = 'it does not exist, and encryptionKeys names no first key'
-      return reply(failed(new FileUnreadable('keyring', keyringFile, reason)))
-    }
-    this.#keyring.createFile((result) => {
-      if (result.ok) done()
-      else reply(failed(new FileUnwritable('keyring', keyringFile, result.message)))
+    const { tagsFile: path, fixedTags } = settings
+    if (path === '') return done()
+    const option = changeableTags(this.#options.tags, fixedTags)
+    const stored = restored.tags && changeableTags(restored.tags, fixedTags)
+    const contents = { option: writeTags(option), stored: stored && writeTags(stored) }
+    reconcile(this.#files, { file: 'tags', path, mode: TAGS_MODE, ...contents, canWin: true }, (newer) => {
+      if (newer instanceof Error) return done(newer)
+      const differences = tagDifferences(stored ?? option, option)
+      if (newer === 'option') {
+        delete restored.tags
+        environment.log('info', `the option tags has changed, and replaces the tags of ${path}`)
+      } else if (newer === 'unknown' && differences !== '' && Object.keys(option).length > 0) {
+        const where = `this member announces the tags of ${path}, not those of the option tags`
+        showWarning(environment, `${where}: ${differences}. setTags() changes them`)
+      }
+      this.tags = restored.tags ?? this.tags
+      done()
+    })
+  }
+
+  /** Calls `done` once the detector and gossip have the keys, since the sockets are bound next. */
+  #restoreKeys(stored: Uint8Array[] | undefined, done: (error?: Error) => void): void {
+    const { settings, environment } = this.#context
+    const { keyringFile: path } = settings
+    if (path === '') return done()
+    if (stored === undefined && settings.encryptionKeys.length === 0)
+      return done(
+        new FileUnreadable(
+          'keyring',
+          path,
+          'it does not exist, and neither encryptionKeys nor FOLKMOOT_KEY has a first key',
+        ),
+      )
+    const { encryptionKeys: option } = this.#options
+    const contents = { option: writeKeyring(option), stored: stored && writeKeyring(stored) }
+    const canWin = option.length > 0
+    reconcile(this.#files, { file: 'keyring', path, mode: KEYRING_MODE, ...contents, canWin }, (newer) => {
+      if (newer instanceof Error) return done(newer)
+      if (newer === 'option') {
+        environment.log('info', `the keys of the options have changed, and replace those of ${path}`)
+        return this.#keyring.begin(option, done)
+      }
+      if (stored === undefined)
+        return this.#keyring.createFile((result) =>
+          done(result.ok ? undefined : new FileUnwritable('keyring', path, result.message)),
+        )
+      if (canWin && !isEqual(writeKeyring(stored), contents.option)) {
+        const text = `this member uses the keys of ${path}, not those of encryptionKeys or FOLKMOOT_KEY`
+        if (newer === 'file') environment.log('info', text)
+        else
+          showWarning(
+            environment,
+            `${text}. If the keys of the file are outdated or have leaked, delete it and restart`,
+          )
+      }
+      this.#keyring.begin(stored, done)
     })
   }
 
@@ -262,14 +296,4 @@ function readFiles(
     })
   }
   readTheTags()
-}
-
-type ReadResult = { ok: true; bytes: Uint8Array | undefined } | Extract<FileOutcome, { ok: false }>
-
-/** `bytes` is undefined if there is no path or no file. */
-function readIfThere(files: FileRequests, path: string, onRead: (outcome: ReadResult) => void): void {
-  if (path === '') return onRead({ ok: true, bytes: undefined })
-  files.read(path, (outcome) =>
-    onRead(!outcome.ok && outcome.code === 'ENOENT' ? { ok: true, bytes: undefined } : outcome),
-  )
 }

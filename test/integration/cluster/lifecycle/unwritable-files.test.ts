@@ -25,37 +25,6 @@ test('rejects create() if the folder of a file is missing', async () => {
   }
 })
 
-test('warns when the tags of the file and of the option differ', async (t) => {
-  const tagsFile = join(folderOf(t), 'tags')
-  const warnings: string[] = []
-  const logger = {
-    debug: () => undefined,
-    info: () => undefined,
-    // A busy machine also causes warnings about long turns.
-    warn: (text: string) => text.includes('a turn took') || warnings.push(text),
-    error: () => undefined,
-  }
-  const options = { bind: '127.0.0.1:0', nodeName: 'deployed', threads: 'none', tagsFile, logger } as const
-  const deploy = async (tags: Record<string, string>) => {
-    const cluster = await Cluster.create({ ...options, tags })
-    t.after(() => cluster.shutdown())
-    return cluster
-  }
-  const first = await deploy({ version: '1' })
-  await first.setTags({ ...first.localMember().tags, busy: 'no' })
-  await first.shutdown()
-  const second = await deploy({ version: '2', busy: 'no' })
-  assert.deepEqual({ ...second.localMember().tags }, { version: '1', busy: 'no' })
-  assert.deepEqual(warnings, [
-    `dispatch: this member announces the tags of ${tagsFile}, not those of the option tags: "version" is "1" instead of "2". setTags() changes them`,
-  ])
-  await second.setTags({ ...second.localMember().tags, version: '2' })
-  await second.shutdown()
-  await (await deploy({ version: '2', busy: 'no' })).shutdown()
-  await (await deploy({})).shutdown()
-  assert.equal(warnings.length, 1)
-})
-
 test('reports once that the keyring file cannot be written', async (t) => {
   const folder = folderOf(t)
   const keyringFile = join(folder, 'keyring')

@@ -25,6 +25,12 @@ function finish(lone: LoneDispatch, outcome: FileOutcome) {
   return operation
 }
 
+/** The file has no fingerprint yet, and gets one. */
+function finishFingerprint(lone: LoneDispatch): void {
+  finish(lone, MISSING)
+  finish(lone, WRITTEN)
+}
+
 function stateOf(lone: LoneDispatch): string {
   const reply = lone.replies.get(1)
   if (reply === undefined) return 'starting'
@@ -34,6 +40,7 @@ function stateOf(lone: LoneDispatch): string {
 test('creates a missing keyring file from encryptionKeys before it starts', () => {
   const lone = starting(WITH_KEY)
   finish(lone, MISSING)
+  finishFingerprint(lone)
   assert.equal(stateOf(lone), 'starting')
   const write = finish(lone, WRITTEN)
   assert.deepEqual(write.type === 'replace' && write.bytes, writeKeyring([KEY]))
@@ -43,6 +50,7 @@ test('creates a missing keyring file from encryptionKeys before it starts', () =
 test('does not start if it cannot create the keyring file', () => {
   const lone = starting(WITH_KEY)
   finish(lone, MISSING)
+  finishFingerprint(lone)
   finish(lone, { ok: false, code: 'EROFS', message: 'read-only file system' })
   assert.equal(stateOf(lone), 'ERR_FILE_UNWRITABLE')
 })
@@ -64,10 +72,11 @@ test('does not start with a file that is unreadable or malformed, and leaves it 
     }
 })
 
-test('warns only if the tags file overrides different tags of the options', () => {
+test('warns only if a tags file without a fingerprint overrides different tags of the options', () => {
   const warnings = (tags: Record<string, string>) => {
     const lone = starting({ tagsFile: 'tags.json', tags })
     finish(lone, { ok: true, bytes: writeTags({ role: 'db' }) })
+    finishFingerprint(lone)
     return lone.logged.join()
   }
   assert.match(warnings({ role: 'web' }), /^warn this member announces the tags of .*tags\.json/)
