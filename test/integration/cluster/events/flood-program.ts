@@ -1,6 +1,7 @@
 /** Makes 50,000 calls without awaiting them, and prints how many have ended in each way. */
 import { Cluster } from 'folkmoot'
 import { connect } from 'folkmoot/client'
+import { eventually } from '../../../support/eventually.ts'
 
 const CALLS = 50_000
 const { method, agent, options } = JSON.parse(process.argv[2])
@@ -24,7 +25,12 @@ await new Promise<void>((resolve) => {
   const onRefused = ({ code }: { code: string }) => count(code)
   for (let i = 0; i < CALLS; i++) methods[method](`user:${i}`).then(onAccepted, onRefused)
 })
-// There is room again.
-await methods[method]('last')
+// A client's query keeps its place until the agent has confirmed it, which can be after its end.
+const isAccepted = () =>
+  methods[method]('last').then(
+    () => true,
+    () => false,
+  )
+await eventually('room for another call', isAccepted, { within: 120_000 })
 console.log(JSON.stringify(outcomes))
 process.exit()

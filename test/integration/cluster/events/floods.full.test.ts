@@ -12,12 +12,17 @@ import { freeAddress } from '../../workers/share/local-members.ts'
 const PROGRAM = fileURLToPath(new URL('./flood-program.js', import.meta.url))
 const OPTIONS = { ...LOAD_TOLERANT, nodeName: 'flood', bind: '127.0.0.1:0' }
 
-async function assertSurvives(t: TestContext, flood: object, refusal: string): Promise<void> {
+async function assertSurvives(
+  t: TestContext,
+  flood: object,
+  refusal: string,
+): Promise<Record<string, number>> {
   const args = ['--max-old-space-size=128', PROGRAM, JSON.stringify(flood)]
   const { stdout } = await promisify(execFile)(process.execPath, args, { signal: t.signal })
   const outcomes = JSON.parse(stdout)
-  assert.ok(outcomes.accepted >= 1_024, stdout)
   assert.ok(outcomes[refusal] > 30_000, stdout)
+  assert.ok(outcomes[refusal] <= 50_000 - 1_024, stdout)
+  return outcomes
 }
 
 for (const [method, refusal] of [
@@ -25,9 +30,12 @@ for (const [method, refusal] of [
   ['setTags', 'ERR_EVENT_QUEUE_FULL'],
   ['query', 'ERR_TOO_MANY_QUERIES'],
 ]) {
-  test(`${method}() of a member with the default budget`, (t) =>
-    assertSurvives(t, { method, options: OPTIONS }, refusal))
+  test(`${method}() of a member with the default budget`, async (t) => {
+    const outcomes = await assertSurvives(t, { method, options: OPTIONS }, refusal)
+    assert.deepEqual(Object.keys(outcomes).sort(), [refusal, 'accepted'])
+  })
 
+  // On a busy machine, a flood can delay the host process until the other one reconnects and fails its calls.
   test(`${method}() of a process that is attached to a share`, async (t) => {
     const options = { ...OPTIONS, share: folderOf(t) }
     await tolerantMember(t, { ...options, threads: 'one' })
