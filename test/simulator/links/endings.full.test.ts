@@ -59,14 +59,27 @@ describe("a publisher's queue", () => {
     await sim.until(() => handled === 26, '1m')
   })
 
-  test('is reported to its subscriber after a shutdown without a leave', async (t) => {
+  test('reaches a slow subscriber in a shutdown without a leave', async (t) => {
     const { sim, end, clusters } = await scene(t)
+    const [script, worker] = clusters
+    let handled = 0
+    worker.subscribe('jobs', () => sleep(100).then(() => handled++), SERIAL)
+    await sim.settled(publishAll(script, 'jobs', 60, 65_536))
+    await end(script, 'shutdown')
+    await sim.until(() => handled === 60, '1m')
+  })
+
+  test('is reported to both ends if the subscriber is blocked during such a shutdown', async (t) => {
+    const { sim, warnings, end, clusters } = await scene(t)
     const [script, worker] = clusters
     const lost: string[] = []
     worker.on('messages-lost', ({ source }) => lost.push(source))
     worker.subscribe('jobs', () => sleep(100), SERIAL)
     await sim.settled(publishAll(script, 'jobs', 60, 65_536))
+    sim.nodes[1].block()
     await end(script, 'shutdown')
+    assert.match(warnings.join(), /discarded messages that were queued for "n2"/)
+    sim.nodes[1].unblock()
     await sim.until(() => lost.includes('n1'))
   })
 

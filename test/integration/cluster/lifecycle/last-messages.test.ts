@@ -10,9 +10,19 @@ test('a message that is published right before shutdown() arrives', async (t) =>
   const web = await tolerantMember(t, { nodeName: 'web' })
   let received = 0
   web.subscribe('news', () => void received++)
-  const output = await outputOf(startScript(t, 'publish and shut down', { seeds: [addressOf(web)] }))
-  assert.equal(output, 'published')
+  web.subscribe('ping', () => '')
+  await outputOf(startScript(t, 'call, publish and shut down', { seeds: [addressOf(web)] }))
   await eventually('the message arrives', () => received === 1)
+})
+
+// On a busy machine, a new link can take more than the second of a shutdown. `simulator/links/` has the usual case.
+test('the first message of a script arrives, or its shutdown() warns', async (t) => {
+  const web = await tolerantMember(t, { nodeName: 'web' })
+  let received = 0
+  web.subscribe('news', () => void received++)
+  const output = await outputOf(startScript(t, 'publish and shut down', { seeds: [addressOf(web)] }))
+  const hasWarned = /shutdown: discarded messages that were queued for "web"/.test(output)
+  await eventually('the message arrives', () => hasWarned || received === 1)
 })
 
 test('the end of an await using block finishes running jobs and waiting messages', async (t) => {

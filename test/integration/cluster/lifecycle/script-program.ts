@@ -19,6 +19,13 @@ const PROGRAMS: Record<string, (cluster: Cluster) => Promise<unknown>> = {
     return 'published'
   },
 
+  async 'call, publish and shut down'(cluster) {
+    await cluster.waitForJoin()
+    await cluster.request('web', 'ping', '', { timeout: 60_000 })
+    await cluster.publish('news', 'text')
+    return 'published'
+  },
+
   async 'call the owners'(cluster) {
     cluster.subscribe('cart', () => '')
     const keys = Array.from({ length: 60 }, (_, i) => `user-${i}`)

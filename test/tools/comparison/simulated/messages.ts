@@ -24,6 +24,12 @@ interface History {
   drain?: { isDone: boolean; isLate: boolean; durationMs: number }
 }
 
+/** The builds must start alike, so this does not rely on the join of their simulators. */
+async function join(sim: Simulation, nodes: readonly SimulatedProcess[]): Promise<void> {
+  const seedOf = (node: SimulatedProcess) => sim.nodes[node === sim.nodes[0] ? 1 : 0].address
+  await sim.settled(Promise.all(nodes.map((node) => node.cluster.join([seedOf(node)]))))
+}
+
 async function pause({ sim, work, workMs, pauseMs }: History): Promise<void> {
   await sim.advance(workMs / 16)
   work.pausedUntil = Date.now() + pauseMs
@@ -36,6 +42,7 @@ async function restart(history: History): Promise<void> {
   await sim.advance(workMs / 4)
   consumer.kill()
   await consumer.restart()
+  await join(sim, [consumer])
   await sim.advance(SETTLE_MS)
   history.firstSafeId = work.sent
 }
@@ -81,6 +88,7 @@ export async function playMessages(
   const sim: Simulation = await simulator({
     seed: draws.below(2 ** 31),
     nodes: 0,
+    pool: 'apart',
     isLight: true,
     options: { logger: SILENT_LOGGER },
     program(cluster, node) {
@@ -91,7 +99,7 @@ export async function playMessages(
     },
   })
   try {
-    await sim.start(members.length)
+    await join(sim, await sim.start(members.length))
     let peakBytes = 0
     setInterval(() => {
       const links = [...running].flatMap(([node, cluster]) => (node.isUp ? cluster.links() : []))
