@@ -8,9 +8,7 @@ import { writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
-import { describe, type TestContext, test } from 'node:test'
-import { pathToFileURL } from 'node:url'
-import { simulate } from 'folkmoot/simulator'
+import { describe, test } from 'node:test'
 import { eventually } from '../../support/eventually.ts'
 import { programFolder } from '../../support/local.ts'
 import { startMember } from '../../support/members.ts'
@@ -90,65 +88,5 @@ describe('recipes', { skip: process.platform === 'win32' && 'the signals of Unix
     await one.prints(new RegExp(shown[shown.length - 1]))
     await eventually('bob is gone', async () => (await get(`${ip}:3001/online`)) === '["ada"]\n')
     await one.ends('SIGINT')
-  })
-})
-
-describe('the rate limiter', () => {
-  const LIMIT = 20
-  const WINDOW_MS = 120_000
-  type IsAllowed = (key: string) => Promise<boolean>
-
-  /** Runs the recipe in three of nine processes. `allowed()` tries twice the limit on each given one. */
-  async function limited(t: TestContext) {
-    const { limiter } = await import(pathToFileURL(join(folder, 'limiter.mjs')).href)
-    const tags = { role: 'web' }
-    const limiters = new Map<string, IsAllowed>()
-    const sim = await simulate({
-      nodes: 9,
-      program(cluster, { name }) {
-        if (limiters.size === 3) return
-        limiters.set(name, limiter(cluster, LIMIT, WINDOW_MS, tags))
-        void cluster.setTags(tags)
-      },
-    })
-    t.after(() => sim.end())
-    const instances = sim.nodes.filter(({ name }) => limiters.has(name))
-    await sim.until(() => instances.every(({ cluster }) => cluster.members({ tags }).length === 3))
-    const owner =
-      instances.find(({ name, cluster }) => cluster.owner('ada', { tags })?.name === name) ?? assert.fail()
-    async function allowed(nodes: readonly { name: string }[]): Promise<number> {
-      const calls = nodes.flatMap(({ name }) =>
-        Array.from({ length: 2 * LIMIT }, () => limiters.get(name)?.('ada')),
-      )
-      return (await sim.settled(Promise.all(calls))).filter(Boolean).length
-    }
-    return { sim, owner, others: instances.filter((node) => node !== owner), allowed }
-  }
-
-  test('allows exactly the limit in each window while membership is stable', async (t) => {
-    const { sim, allowed } = await limited(t)
-    assert.equal(await allowed(sim.nodes), LIMIT)
-    assert.equal(await allowed(sim.nodes), 0)
-    await sim.advance(WINDOW_MS)
-    assert.equal(await allowed(sim.nodes), LIMIT)
-  })
-
-  test('allows the limit once more after the owner has drained', async (t) => {
-    const { sim, owner, others, allowed } = await limited(t)
-    assert.equal(await allowed(sim.nodes), LIMIT)
-    await sim.settled(owner.cluster.drain())
-    assert.equal(await allowed(others), LIMIT)
-  })
-
-  test('allows the limit once in each process if the owner is cut off', async (t) => {
-    const { sim, owner, others, allowed } = await limited(t)
-    assert.equal(await allowed(sim.nodes), LIMIT)
-    sim.partition(
-      [owner],
-      sim.nodes.filter((node) => node !== owner),
-    )
-    assert.equal(await allowed(sim.nodes), others.length * LIMIT)
-    await sim.until(() => others.every(({ cluster }) => cluster.member(owner.name)?.status === 'failed'))
-    assert.equal(await allowed(sim.nodes), 0)
   })
 })

@@ -30,9 +30,9 @@ describe('beside an agent, a worker and another service', { skip }, () => {
     const [staying, leaving] = await startInstances(t, 'rooms', { count: 2 })
     const send = (method: string) =>
       Promise.all(KEYS.map(async (key) => JSON.parse(await http(method, `${staying.url}/${key}?text=hi`))))
-    assert.ok((await send('POST')).some(({ owner }) => owner === leaving.name))
+    assert.ok((await send('POST')).some(({ holder }) => holder === leaving.name))
     await leaving.stop()
-    for (const room of await send('GET')) assert.deepEqual(room, { owner: staying.name, messages: ['hi'] })
+    for (const room of await send('GET')) assert.deepEqual(room, { holder: staying.name, messages: ['hi'] })
     await staying.stop()
     assert.doesNotMatch(staying.output, /deadline/, 'the last instance waits for no bystander')
   })

@@ -4,18 +4,22 @@ import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { eventually } from '../../../support/eventually.ts'
 import { http, type Instance, rollingRestart, skip, startInstances } from './instances.ts'
+import { FOLKMOOT_KEY } from './programs.ts'
 
 const ROOMS = Array.from({ length: 30 }, (_, i) => `room-${i}`)
 /** The other rooms are idle, so only the hand-over moves them. */
 const BUSY = ROOMS.slice(0, 6)
 
 interface Room {
-  owner: string
+  holder: string
   messages: string[]
 }
 
-test('keeps all rooms in a rolling restart, and loses only those of a killed owner', { skip }, async (t) => {
-  const instances = await startInstances(t, 'rooms')
+test('keeps all rooms in a rolling restart, and loses only those of a killed holder', { skip }, async (t) => {
+  const instances = await startInstances(t, 'rooms', {
+    env: { FOLKMOOT_KEY },
+    access: { encryptionKeys: [FOLKMOOT_KEY] },
+  })
   const sent = new Map(ROOMS.map((room): [string, string[]] => [room, []]))
   let count = 0
   const post = async (room: string, through: readonly Instance[]) => {
@@ -38,11 +42,11 @@ test('keeps all rooms in a rolling restart, and loses only those of a killed own
     before.map(({ messages }) => messages),
     [...sent.values()],
   )
-  assert.equal(new Set(before.map(({ owner }) => owner)).size, 3)
+  assert.equal(new Set(before.map(({ holder }) => holder)).size, 3)
 
   await victim.kill()
   // A request that was sent to the dying process fails, since it may have run.
   const after = await eventually('all rooms respond', () => readAll(survivor).catch(() => undefined))
-  for (const [i, { owner, messages }] of before.entries())
-    assert.deepEqual(after[i].messages, owner === victim.name ? [] : messages)
+  for (const [i, { holder, messages }] of before.entries())
+    assert.deepEqual(after[i].messages, holder === victim.name ? [] : messages)
 })
