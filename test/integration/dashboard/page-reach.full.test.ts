@@ -236,9 +236,10 @@ describe('the page', { skip: withoutBrowser }, () => {
   })
 
   test("covers no member with a ring's label", async (t) => {
+    // In every direction, one of two rings is full of members.
     const around = Array.from({ length: 60 }, (_, i) => [
       `m-${i}`,
-      { rtt: [1, 2, 5, 10][i % 4], direction: i * 6 },
+      { rtt: i % 20 < 10 ? 5 : 10, direction: i * 6 },
     ])
     const sim = new SimulatedCluster('here', { here: {}, ...Object.fromEntries(around) })
     const page = await open(t, (await serve(t, sim.cluster)).url)
@@ -250,7 +251,6 @@ describe('the page', { skip: withoutBrowser }, () => {
     })
     const covers = ({ x, y, half }: DrawnMap['labels'][number]) =>
       dots.some((dot) => Math.abs(dot.x - x) < half && Math.abs(dot.y - y) < 8)
-    // The innermost ring is full.
-    assert.deepEqual(labels.slice(2).filter(covers), [])
+    assert.deepEqual(labels.filter(covers), [])
   })
 })
