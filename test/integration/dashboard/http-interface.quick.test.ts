@@ -119,6 +119,7 @@ test('begins a stream with a snapshot, and resumes one that broke off', async (t
   assert.deepEqual(failure()?.data.accusers, ['one'])
   await one.shutdown()
   await eventually('the end', () => second.isOver)
+  for (const path of ['members', 'events']) assert.equal((await fetch(`${url}/v1/${path}`)).status, 503)
 })
 
 test('costs a reader that does not read its connection, and nobody else anything', async (t) => {
@@ -158,6 +159,14 @@ test('wants the token it was given, or open: true', async (t) => {
   assert.ok(!cookie.includes('secret'))
   assert.equal(await status({ cookie: cookie.split(';')[0] }), 200)
   assert.equal((await fetch(`${url}/session`, { method: 'POST' })).status, 401)
+
+  const signOut = (origin: string) =>
+    fetch(`${url}/session`, { method: 'DELETE', headers: { cookie: cookie.split(';')[0], origin } })
+  const removal = async (origin: string) => (await signOut(origin)).headers.get('set-cookie')
+  const removed = `${cookie.split('=')[0]}=; HttpOnly; SameSite=Strict; Max-Age=0`
+  assert.equal(await removal(url), removed)
+  assert.equal(await removal(url.replace('http:', 'https:')), `${removed}; Secure`)
+  assert.equal(await removal('http://other.example'), null)
 })
 
 test('serves below a path, and leaves all else to others', async (t) => {

@@ -190,8 +190,7 @@ describe('the page', { skip: withoutBrowser, concurrency: 2 }, () => {
     await Promise.all(jobs)
 
     // This topic appears with a later state of the jobs.
-    caller.subscribe('later', () => undefined, { concurrency: 1 })
-    await caller.requestAny('later')
+    caller.requestAny('later', '', { timeout: 600_000 }).catch(() => undefined)
     await page.getByRole('rowheader', { name: 'later' }).waitFor()
     assert.doesNotMatch(await visibleText(region(page, 'Jobs')), /all busy|add workers/i)
   })
