@@ -2,6 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Delivery } from '../../src/dispatch/delivery/delivery.ts'
+import { MemoryBudget } from '../../src/links/memory-budget.ts'
+import { HandlerLoad } from '../../src/links/receiving/call.ts'
 import { Fifo } from '../../src/util/fifo.ts'
 import { RowSet } from '../../src/util/row-set.ts'
 import { findLeftovers } from '../support/actors/leftovers.ts'
@@ -23,6 +25,15 @@ test('finds a private count that stays above zero', () => {
   rows.add(3)
   rows.add(5)
   assert.match(leftoversOf({ rows }) ?? '', /RowSet\.#\w+ .*: 2\b/)
+})
+
+test('finds a count of a base class, and one that other classes change', () => {
+  const load = new HandlerLoad()
+  load.count(1, 0)
+  assert.match(leftoversOf({ load }) ?? '', /HandlerLoad\.runningHandlers .*: 1\b/)
+  const memory = new MemoryBudget()
+  memory.parts.bytes += 7
+  assert.match(leftoversOf({ memory }) ?? '', /Account\.bytes \(in MemoryBudget\.parts\): 7\b/)
 })
 
 test('accepts work that is under way at every moment, if each field is zero once', () => {

@@ -69,6 +69,8 @@ export class JobMonitor {
   tick(): void {
     this.#ticksSinceCheck = (this.#ticksSinceCheck + 1) % TICKS_BETWEEN_CHECKS
     if (this.#ticksSinceCheck > 0) return
+    for (const topic of this.#refusals.keys())
+      if (this.#recentRefusal(topic) === undefined) this.#refusals.delete(topic)
     const before = this.#withoutWorker
     this.#withoutWorker = new Set()
     for (const [topic, queue] of this.#sender.jobs.describe()) {

@@ -4,6 +4,7 @@ import { type TestContext, test } from 'node:test'
 import type { Cluster, ClusterOptions } from 'folkmoot'
 import { type SimulatedProcess, type Simulation, simulate } from 'folkmoot/simulator'
 import { SeededRandom } from '../../../src/util/random.ts'
+import { assertLinksReturnToZero } from '../../support/actors/link-leftovers.ts'
 import {
   drawJob,
   type Entry,
@@ -152,6 +153,7 @@ class Run {
     }
     for (const application of this.#applications.values())
       assert.deepEqual(await this.sim.settled(application.leftovers()), [])
+    await assertLinksReturnToZero(this.sim)
   }
 
   #optionsOf(name: string): ClusterOptions {

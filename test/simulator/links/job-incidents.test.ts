@@ -6,6 +6,7 @@ import { describe, type TestContext, test } from 'node:test'
 import type { MessageHandler, RequestAnyOptions } from 'folkmoot'
 import { type SimulatedProcess, simulate } from 'folkmoot/simulator'
 import { diagnose } from '../../../src/agent/commands/doctor.ts'
+import { assertLinksReturnToZero } from '../../support/actors/link-leftovers.ts'
 import { folderOf } from '../../support/local.ts'
 
 type Options = RequestAnyOptions & { stream?: boolean }
@@ -218,6 +219,34 @@ describe('a hung handler', () => {
       assert.match(await doctor(workers[0]), /^ok /)
       assert.match(await doctor(), /^ok /)
     })
+
+  test('is reported to a caller that connects during the hang, on each topic, until it ends', async (t) => {
+    const { sim, workers, send, doctor } = await start(t, lasting(90_000))
+    const topics = ['crop', 'render']
+    workers[0].cluster.subscribe('crop', lasting(90_000), { concurrency: 2 })
+    for (const topic of [...topics, ...topics]) send(topic)
+    await sim.advance('45s')
+    await sim.start(1)
+    await sim.until(() => sim.isOneView)
+    const late = sim.nodes[2]
+    // Its handshake then lasts for more than a tick.
+    sim.weather = { delay: [300, 300] }
+    const message = new RegExp(`handlers hang on "${workers[0].name}"`)
+    await sim.settled(
+      Promise.all(
+        topics.map((topic) =>
+          assert.rejects(late.cluster.requestAny(topic, '', { timeout: 10_000 }), { message }),
+        ),
+      ),
+    )
+    assert.equal((await doctor(late)).match(/hung handlers/g)?.length, 2)
+    sim.weather = {}
+    await sim.advance('35s')
+    assert.doesNotMatch(await doctor(late), /hung handlers/)
+    // The first caller remembers its failed jobs for this long.
+    await sim.advance('5m')
+    await assertLinksReturnToZero(sim)
+  })
 
   test('of an ordinary request is reported too, since it keeps a place from jobs', async (t) => {
     const { sim, caller, workers, doctor } = await start(t, hang)

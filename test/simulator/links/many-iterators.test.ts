@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Message, SubscriptionOverflow } from 'folkmoot'
+import { assertLinksReturnToZero } from '../../support/actors/link-leftovers.ts'
 import { scene, sleep, times } from './job-scene.ts'
 
 /** The budget in a container of 256 MiB. */
@@ -54,7 +55,7 @@ test('stalled iterators end at their limits, beside others that keep up', async 
     }
     await sim.settled(assert.rejects(read(), SubscriptionOverflow))
   }
-  assert.equal(await stat(a, 'memory.used.bytes'), 0)
+  await assertLinksReturnToZero(sim)
 })
 
 for (const order of [

@@ -5,6 +5,7 @@
 import type { Cluster } from 'folkmoot'
 import { type SimulatedProcess, type Simulation, simulate } from 'folkmoot/simulator'
 import { SeededRandom } from '../../../src/util/random.ts'
+import { assertLinksReturnToZero } from '../../support/actors/link-leftovers.ts'
 import {
   type Application,
   applicationOn,
@@ -31,6 +32,8 @@ class Run {
   /** The processes that send random traffic. */
   readonly #sending = new Set<Application>()
   key: Uint8Array | undefined
+  /** Whether the applications have stopped changing their subscriptions too. */
+  isOver = false
   #starts = 0
 
   constructor(sim: Simulation) {
@@ -86,7 +89,7 @@ class Run {
     this.#applications.set(node, application)
     if (node !== this.sim.nodes.at(-1)) this.#sending.add(application)
     const act = () => {
-      if (cluster.state === 'shutdown') return
+      if (cluster.state === 'shutdown' || this.isOver) return
       setTimeout(act, this.random.below(1_500))
       const isToggled = this.chance(0.2)
       if (!this.#sending.has(application)) return isToggled ? application.toggle(CHANGING_TOPIC) : undefined
@@ -329,8 +332,12 @@ const EPISODES: Readonly<Record<string, { weight: number; play(run: Run): Promis
 export const EPISODE_NAMES: readonly string[] = Object.keys(EPISODES)
 const WEIGHTED = EPISODE_NAMES.flatMap((name) => Array<string>(2 * EPISODES[name].weight).fill(name))
 
-/** Plays a seed. `episodes` replaces the random choice of them. */
-export async function runLinks(seed: number, episodes?: readonly string[]): Promise<LinkReport> {
+/** Plays a seed. `episodes` replaces the random choice of them. `checksZero` adds minutes of rest. */
+export async function runLinks(
+  seed: number,
+  episodes?: readonly string[],
+  { checksZero = false } = {},
+): Promise<LinkReport> {
   const sim = await simulate({ seed, nodes: 0, program: (cluster, node) => run.program(cluster, node) })
   const run: Run = new Run(sim)
   const played = episodes ?? [run.pick(WEIGHTED), run.pick(WEIGHTED)]
@@ -346,8 +353,12 @@ export async function runLinks(seed: number, episodes?: readonly string[]): Prom
       const outbound = node.cluster.links().filter(({ direction }) => direction === 'outbound')
       run.at(node).record({ type: 'dialled', links: outbound.length })
     }
+    // The wait for zero is no part of the history.
+    const report = reportOf([...run.entries], { ...SAFETY, ...TIMING }, played)
+    run.isOver = true
+    if (checksZero && report.violations.length === 0) await assertLinksReturnToZero(sim)
+    return report
   } finally {
     await sim.end()
   }
-  return reportOf(run.entries, { ...SAFETY, ...TIMING }, played)
 }

@@ -11,10 +11,13 @@ export interface ShardResult {
 const seeds: readonly number[] = workerData
 const result: ShardResult = { counts: [], failures: [] }
 for (const seed of seeds) {
-  for (const run of [runLinks, runSharedLinks]) {
-    const name = `${run.name}(${seed})`
+  const runs = {
+    [`runLinks(${seed})`]: () => runLinks(seed, undefined, { checksZero: true }),
+    [`runSharedLinks(${seed})`]: () => runSharedLinks(seed, { checksZero: true }),
+  }
+  for (const [name, run] of Object.entries(runs)) {
     try {
-      const { violations, counts } = await run(seed)
+      const { violations, counts } = await run()
       result.counts.push(counts)
       for (const { rule, detail } of violations) result.failures.push(`${name}: ${rule}: ${detail}`)
     } catch (error) {

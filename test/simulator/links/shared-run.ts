@@ -3,6 +3,7 @@
  * `simulate()` has no shares, so this runs links and their relay in a `LinkWorld`.
  */
 import type { MemberFilter } from 'folkmoot'
+import { assertWorldReturnsToZero } from '../../support/actors/link-leftovers.ts'
 import { type Host, type LinkProcess, LinkWorld } from '../../support/link-world.ts'
 import { Application, TOPICS } from './application.ts'
 import type { Entry } from './history.ts'
@@ -16,7 +17,10 @@ const RECOVERY_MS = 7_000
 const keyOf = (number: number) => new Uint8Array(32).fill(number)
 
 /** With `publishesAtAttach`, all processes publish while a new one is not yet linked, which chance rarely does. */
-export async function runSharedLinks(seed: number, { publishesAtAttach = false } = {}): Promise<LinkReport> {
+export async function runSharedLinks(
+  seed: number,
+  { publishesAtAttach = false, checksZero = false } = {},
+): Promise<LinkReport> {
   const world = new LinkWorld(seed)
   const { random } = world
   const entries: Entry[] = []
@@ -127,5 +131,8 @@ export async function runSharedLinks(seed: number, { publishesAtAttach = false }
   await world.run(1_000)
   isSending = false
   await world.run(RECOVERY_MS)
-  return reportOf(entries, SAFETY, played)
+  // The wait for zero is no part of the history.
+  const report = reportOf([...entries], SAFETY, played)
+  if (checksZero && report.violations.length === 0) await assertWorldReturnsToZero(world)
+  return report
 }

@@ -1,12 +1,12 @@
 /**
- * Checks that actors return to zero: at rest, each of their collections is empty and each count is 0,
+ * Checks that actors and links return to zero: at rest, each of their collections is empty and each count is 0,
  * unless `lasting-state.ts` lists it. A count is a number that its class adds to or subtracts from.
  *
  * The check finds the fields by itself, so it covers new ones too. It needs the test build
  * (`private-fields.mjs`), and finds nothing in a test that runs from source.
  */
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
-import { LASTING_STATE, OWNERS_OF_ENTRIES } from './lasting-state.ts'
+import { COUNTED_BY_OTHERS, LASTING_STATE, OWNERS_OF_ENTRIES } from './lasting-state.ts'
 
 type Field = [name: string, value: unknown]
 type Collection = unknown[] | Set<unknown> | Map<unknown, unknown>
@@ -15,6 +15,7 @@ type Amounts = Map<string, number>
 
 interface ExposedClass {
   name: string
+  prototype: object
   privateFieldsOf(object: object): Field[]
 }
 
@@ -29,10 +30,27 @@ function exposedClassOf(value: object): ExposedClass | undefined {
   return type?.privateFieldsOf === undefined ? undefined : type
 }
 
+/** The class, and its exposed base classes. */
+function lineageOf(type: ExposedClass): ExposedClass[] {
+  const base = exposedClassOf(type.prototype)
+  return base === undefined ? [type] : [type, ...lineageOf(base)]
+}
+
+export function fieldsOf(object: object): Field[] {
+  const type = exposedClassOf(object)
+  const hidden = type === undefined ? [] : lineageOf(type).flatMap((one) => one.privateFieldsOf(object))
+  return [...hidden, ...Object.entries(object)]
+}
+
 function isCount(type: ExposedClass, field: string): boolean {
+  if (COUNTED_BY_OTHERS.has(`${type.name}.${field}`)) return true
   let counts = countsByClass.get(type)
   if (counts === undefined) {
-    counts = new Set(String(type).match(/(?<=this\.)#?\w+(?= [+-]= |\+\+|--)|(?<=(\+\+|--)this\.)#?\w+/g))
+    counts = new Set(
+      lineageOf(type)
+        .join()
+        .match(/(?<=this\.)#?\w+(?= [+-]= |\+\+|--)|(?<=(\+\+|--)this\.)#?\w+/g),
+    )
     countsByClass.set(type, counts)
   }
   return counts.has(field)
@@ -67,7 +85,7 @@ function amountsIn(actor: object, ignored: ReadonlySet<string>): Amounts {
 
   function visitComponent(component: object, type: ExposedClass, holder: string, isLasting: boolean): void {
     if (LASTING_STATE.has(type.name) || ignored.has(type.name)) return
-    for (const field of [...type.privateFieldsOf(component), ...Object.entries(component)]) {
+    for (const field of fieldsOf(component)) {
       const name = `${type.name}.${field[0]}`
       const amount = amountOf(type, field)
       const isListed = isLasting || LASTING_STATE.has(name) || ignored.has(name)
@@ -87,28 +105,44 @@ function amountsIn(actor: object, ignored: ReadonlySet<string>): Amounts {
   )
 }
 
+interface Rules {
+  limitMs: number
+  ignored: ReadonlySet<string>
+}
+
 /**
- * Lets time pass until everything in the actors has been zero once. A member never stops probing, so
+ * Yields pauses until everything in the actors has been zero once. A member never stops probing, so
  * there may be no moment at which all of it is. Returns a description of what is left after `limitMs`.
  */
-export function findLeftovers(
+export function* watchLeftovers(
   actors: ReadonlyMap<string, object>,
-  advance: (milliseconds: number) => void,
-  { limitMs, ignored }: { limitMs: number; ignored: ReadonlySet<string> },
-): string | undefined {
+  { limitMs, ignored }: Rules,
+): Generator<number, string | undefined> {
   let suspects = [...actors].map(([name, actor]) => ({ name, actor, left: amountsIn(actor, ignored) }))
   let pauseMs = FIRST_PAUSE_MS
   for (let waitedMs = 0; ; ) {
     suspects = suspects.filter(({ left }) => left.size > 0)
     if (suspects.length === 0) return undefined
     if (waitedMs >= limitMs) return describe(suspects[0].name, suspects[0].left)
-    advance(pauseMs)
+    yield pauseMs
     waitedMs += pauseMs
     pauseMs = Math.round(pauseMs * PAUSE_GROWTH)
     for (const suspect of suspects)
       suspect.left = new Map(
         [...amountsIn(suspect.actor, ignored)].filter(([field]) => suspect.left.has(field)),
       )
+  }
+}
+
+export function findLeftovers(
+  actors: ReadonlyMap<string, object>,
+  advance: (milliseconds: number) => void,
+  rules: Rules,
+): string | undefined {
+  const watch = watchLeftovers(actors, rules)
+  for (let step = watch.next(); ; step = watch.next()) {
+    if (step.done) return step.value
+    advance(step.value)
   }
 }
 

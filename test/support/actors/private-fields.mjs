@@ -1,15 +1,17 @@
 /**
- * Lets `leftovers.ts` read the private fields of the actors. The test build and the mutation runner add a
+ * Lets `leftovers.ts` read the private fields of the actors and links. The test build and the mutation runner add a
  * static method to each of their classes. This file is JavaScript because Node.js 20 loads it for the build.
  */
 
-const ACTOR_SOURCES = /(^|[\\/])src[\\/](gossip|detector|dispatch|mail|system|util)[\\/]/
+/** `Cluster` leads to its links. */
+const EXPOSED_SOURCES =
+  /(^|[\\/])src[\\/]((gossip|detector|dispatch|links|mail|system|util)[\\/]|cluster[\\/]cluster\.ts$)/
 /** These rely on the formatter: a class ends at the first brace in column 0, and its fields have two spaces. */
-const CLASS_WITHOUT_LAST_BRACE = /^(?:export )?class (?!.*\}$)[\s\S]*?^(?=\})/gm
+const CLASS_WITHOUT_LAST_BRACE = /^(?:export )?(?:abstract )?class (?!.*\}$)[\s\S]*?^(?=\})/gm
 const PRIVATE_FIELD = /(?<=^ {2}(?:readonly )?)#\w+(?![\w(<])/gm
 
 export function exposePrivateFields(path, code) {
-  if (!ACTOR_SOURCES.test(path)) return code
+  if (!EXPOSED_SOURCES.test(path)) return code
   return code.replace(CLASS_WITHOUT_LAST_BRACE, (text) => {
     const entries = (text.match(PRIVATE_FIELD) ?? []).map((name) => `['${name}', object.${name}]`)
     // Without a line break, so that the line numbers stay the same.
