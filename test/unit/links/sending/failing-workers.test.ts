@@ -4,11 +4,11 @@ import { FailingWorkers, WorkerHealth } from '../../../../src/links/sending/fail
 
 const TICK_MS = 500
 
-/** Three workers, which are named by their indexes. */
-function scene() {
+/** The workers are named by their indexes. */
+function scene(workerCount = 3) {
   const rule = new FailingWorkers()
   const warnings: string[] = []
-  const workers = [0, 1, 2].map((index) => ({
+  const workers = Array.from({ length: workerCount }, (_, index) => ({
     health: new WorkerHealth(),
     updateWaiting() {},
     warnOfFailures: (isOutage: boolean) => void warnings.push(isOutage ? 'outage' : `worker ${index}`),
@@ -195,6 +195,12 @@ test('twelve failures without a success blame an avoided worker, until another f
   assert.equal(rule.isOutage, false)
   fail(1)
   assert.deepEqual(warnings, ['worker 0', 'outage'])
+})
+
+test('twelve workers that fail one job each are an outage', () => {
+  const { warnings, fail } = scene(12)
+  for (let index = 0; index < 12; index++) fail(index, 1, TICK_MS)
+  assert.deepEqual(warnings, ['outage'])
 })
 
 test('an ordinary success or failure does not visit all workers', (t) => {
