@@ -1,4 +1,5 @@
 /** What a member does with its keyring file and its tags file when it starts. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { writeKeyring } from '../../../../src/dispatch/files/keyring.ts'
@@ -6,6 +7,7 @@ import { writeTags } from '../../../../src/dispatch/files/tags-file.ts'
 import type { FileOutcome } from '../../../../src/mail/mail.ts'
 import type { ClusterOptions } from '../../../../src/options/options.ts'
 import { LoneDispatch } from '../../../support/actors/dispatch-alone.ts'
+import { utf8 } from '../../../support/text.ts'
 
 const KEY = new Uint8Array(16).fill(1)
 const WITH_KEY = { keyringFile: 'keys.json', encryptionKeys: [KEY] }
@@ -82,4 +84,45 @@ test('warns only if a tags file without a fingerprint overrides different tags o
   assert.match(warnings({ role: 'web' }), /^warn this member announces the tags of .*tags\.json/)
   assert.equal(warnings({ role: 'db' }), '')
   assert.equal(warnings({}), '')
+})
+
+test('does not start if it cannot read a fingerprint', () => {
+  const cases: [ClusterOptions, Uint8Array][] = [
+    [WITH_KEY, writeKeyring([KEY])],
+    [{ ...WITH_KEY, tagsFile: 'tags.json' }, writeTags({})],
+  ]
+  for (const [options, bytes] of cases) {
+    const lone = starting(options)
+    finish(lone, { ok: true, bytes })
+    if (options.tagsFile !== undefined) finish(lone, MISSING)
+    finish(lone, { ok: false, code: 'EACCES', message: 'permission denied' })
+    assert.equal(stateOf(lone), 'ERR_FILE_UNREADABLE')
+  }
+})
+
+test('warns only if a keyring file without a fingerprint overrides different keys of the options', () => {
+  const warnings = (encryptionKeys: Uint8Array[]) => {
+    const lone = starting({ keyringFile: 'keys.json', encryptionKeys })
+    finish(lone, { ok: true, bytes: writeKeyring([KEY]) })
+    finishFingerprint(lone)
+    return lone.logged.join()
+  }
+  assert.match(warnings([new Uint8Array(16)]), /^warn this member uses the keys of keys\.json/)
+  assert.equal(warnings([KEY]), '')
+  assert.equal(warnings([]), '')
+})
+
+test('logs that a changed option has replaced its file', () => {
+  const cases: [ClusterOptions, Uint8Array][] = [
+    [WITH_KEY, writeKeyring([new Uint8Array(16)])],
+    [{ tagsFile: 'tags.json', tags: { role: 'web' } }, writeTags({ role: 'db' })],
+  ]
+  for (const [options, bytes] of cases) {
+    const lone = starting(options)
+    finish(lone, { ok: true, bytes })
+    finish(lone, { ok: true, bytes: utf8('0'.repeat(64)) })
+    finish(lone, WRITTEN)
+    finish(lone, WRITTEN)
+    assert.match(lone.logged.join(), /^info .* changed, and replaces? .* of (keys|tags)\.json$/)
+  }
 })
