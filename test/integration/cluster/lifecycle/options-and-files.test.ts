@@ -174,17 +174,17 @@ describe('tags and tagsFile', () => {
     assert.deepEqual(tagsOf(cluster), { role: 'db', port: '2', starting: 'true' })
   })
 
-  test('queries select a member by the tags that have won', async (t) => {
+  test('queries select a member by the tags that have won, also where its protocol does not announce them', async (t) => {
     const service = new Service(t)
-    const respondsAs = async (cluster: Cluster, role: string) => {
+    const start = (zone: string) => service.withTags({ zone }, { protocolVersion: 2 })
+    const respondsIn = async (cluster: Cluster, zone: string) => {
       cluster.on('query', (query) => query.respond(''))
-      return (
-        (await cluster.query('who', '', { tags: { role }, timeout: 30_000 }).finished).answers.length === 1
-      )
+      const { answers } = await cluster.query('who', '', { tags: { zone }, timeout: 30_000 }).finished
+      return answers.length === 1
     }
-    await (await service.withTags({ role: 'web' })).setTags({ role: 'db' })
-    assert.ok(await respondsAs(await service.withTags({ role: 'web' }), 'db'))
-    assert.ok(await respondsAs(await service.withTags({ role: 'api' }), 'api'))
+    await (await start('east')).setTags({ zone: 'west' })
+    assert.ok(await respondsIn(await start('east'), 'west'))
+    assert.ok(await respondsIn(await start('north'), 'north'))
   })
 })
 
