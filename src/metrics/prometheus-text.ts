@@ -26,6 +26,9 @@ export interface Family {
  */
 const BUCKET_BOUNDS = Array.from({ length: 31 }, (_, i) => 2 ** (i - 10))
 
+/** A label name that needs no change. */
+const PLAIN_LABEL = /^(?!le$|quantile$)[a-zA-Z][a-zA-Z0-9_]*$/
+
 /** Replaces the characters that Prometheus does not allow in names. */
 export function cleanName(name: string): string {
   return name.replace(/[^a-zA-Z0-9_]/g, '_')
@@ -49,7 +52,8 @@ function samplesOf(metric: Metric, name: string): Sample[] {
 /** A bucket counts all values up to its bound, also those of lower buckets. */
 function histogramSamples(name: string, { labels: given, buckets, sum, count }: HistogramValue): Sample[] {
   const labels = cleanLabels(given)
-  const bucket = (le: string, value: number) => ({ name: `${name}_bucket`, labels: { ...labels, le }, value })
+  const bucketName = `${name}_bucket`
+  const bucket = (le: string, value: number) => ({ name: bucketName, labels: { ...labels, le }, value })
   const upTo = (bound: number) =>
     buckets.reduce((total, { atMost, count }) => (atMost <= bound ? total + count : total), 0)
   return [
@@ -66,6 +70,7 @@ function histogramSamples(name: string, { labels: given, buckets, sum, count }: 
  * later label or Prometheus itself uses gets `exported_` before it, as Prometheus does.
  */
 function cleanLabels(labels: MetricLabels): MetricLabels {
+  if (Object.keys(labels).every((name) => PLAIN_LABEL.test(name))) return labels
   const taken = new Set(['le', 'quantile'])
   const clean = Object.entries(labels).reverse()
   for (const label of clean) {
