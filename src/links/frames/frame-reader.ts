@@ -12,6 +12,7 @@ import {
   HEADER_BYTES,
   MAX_FRAGMENT_BYTES,
   MAX_PAYLOAD_BYTES,
+  MAX_TOPIC_BYTES,
 } from './protocol.ts'
 
 /** A large payload that makes no progress for 30 s loses its memory. */
@@ -62,7 +63,8 @@ export class FrameReader {
   #large: Assembly | undefined
   #stalledTicks = 0
   #lastTopic = ''
-  #lastTopicBytes = EMPTY
+  readonly #lastTopicBytes = new Uint8Array(MAX_TOPIC_BYTES)
+  #lastTopicLength = 0
   /** The headers of the next frame. */
   #headers: string | undefined
   #subject: string | undefined
@@ -204,16 +206,17 @@ export class FrameReader {
   }
 
   /** Consecutive frames usually have the same topic, and comparing is faster than decoding. */
-  #topicAt(bytes: Uint8Array, start: number, end: number): string {
+  #topicAt(bytes: Buffer, start: number, end: number): string {
     if (start === end) return ''
     const last = this.#lastTopicBytes
-    let equal = 0
-    if (last.length === end - start)
-      while (equal < last.length && last[equal] === bytes[start + equal]) equal++
-    if (equal < end - start) {
-      const copy = Buffer.from(bytes.subarray(start, end))
-      this.#lastTopicBytes = copy
-      this.#lastTopic = copy.toString()
+    let isSame = this.#lastTopicLength === end - start
+    for (let i = 0; i < end - start; i++) {
+      isSame &&= last[i] === bytes[start + i]
+      last[i] = bytes[start + i]
+    }
+    if (!isSame) {
+      this.#lastTopicLength = end - start
+      this.#lastTopic = bytes.toString(undefined, start, end)
     }
     return this.#lastTopic
   }

@@ -5,7 +5,7 @@ import { InvalidArgument } from '../../../../src/errors/errors.ts'
 import { encodeFrame, FRAME } from '../../../../src/links/frames/protocol.ts'
 import type { FromRelay } from '../../../../src/mail/mail.ts'
 import { LinkWorld } from '../../../support/link-world.ts'
-import { MiB, numbers, pair, resultOf, WITH_KEY } from '../scene.ts'
+import { MiB, pair, resultOf, WITH_KEY } from '../scene.ts'
 import { accepted, inFragments, linked, Script } from '../scripted.ts'
 
 test('counts headers in the window and in the memory, up to 8 KiB of them', async () => {
@@ -238,20 +238,15 @@ test('takes only a string or a number as the code of a remote error', async () =
   }
 })
 
-test('checks and encodes a topic once, and forgets it after thousands of others', (t) => {
+test('checks each topic, whichever came before', () => {
   const { a } = new Script()
-  const from = t.mock.method(Buffer, 'from')
   const use = (topic: string) => void a.links.sender.publish(topic, '', [])
-  for (const topic of ['cached', 'other', 'cached']) use(topic)
-  from.mock.resetCalls()
-  use('other')
-  use('cached')
-  assert.equal(from.mock.callCount(), 0)
-  from.mock.restore()
-  for (const topic of numbers(8_192)) use(`new ${topic}`)
-  const again = t.mock.method(Buffer, 'from')
-  use('cached')
-  assert.ok(again.mock.callCount() > 0)
+  for (const invalid of ['', 'x'.repeat(256), '열'.repeat(86), 'a\ud800'])
+    for (const valid of ['a', 'x'.repeat(255), '열'.repeat(85)]) {
+      use(valid)
+      assert.throws(() => use(invalid), { code: 'ERR_INVALID_ARGUMENT' })
+      assert.throws(() => use(invalid), { code: 'ERR_INVALID_ARGUMENT' }, 'the second time')
+    }
 })
 
 test('does not decode the topic of consecutive frames again', async (t) => {

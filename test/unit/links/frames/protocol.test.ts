@@ -97,11 +97,23 @@ test('stops decoding binary payloads that begin with a letter', (t) => {
   assert.equal(attempts.length, 8)
 })
 
+test('writes and reads each topic, whichever came before', () => {
+  const { read } = reading()
+  const topics = ['', 'a', 'ab', 'ac', 'bc', 'a\u007f', 'a\u0080', 'a열쇠', 'x'.repeat(255), '열'.repeat(85)]
+  for (const first of topics)
+    for (const second of topics)
+      for (const topic of [first, second, first]) assert.equal(read(FRAME.message, '', topic).topic, topic)
+})
+
 test('encodes a topic of 255 bytes, and leaves out a longer one', () => {
   assert.deepEqual(
     [255, 256].map((length) => encodeControl(FRAME.resume, 0, 'y'.repeat(length)).length - HEADER_BYTES),
     [255, 0],
   )
+})
+
+test('leaves out a topic whose characters are too long in UTF-8', () => {
+  assert.equal(encodeControl(FRAME.resume, 0, '\ufffd'.repeat(86)).length, HEADER_BYTES)
 })
 
 test('packs four frames of 1 KiB into a buffer, until 1.25 MiB are queued', () => {
