@@ -1,9 +1,11 @@
 /** Each feature through each interface, beside the cheapest of its alternatives. */
-import { cpuOf } from '../../test/support/processes/process-cost.ts'
+import { existsSync } from 'node:fs'
+import { cpuByThread } from '../../test/support/processes/process-cost.ts'
 import { PREVIOUS_RELEASE } from '../../test/support/released.ts'
 import type { Context, SectionResult } from '../../test/support/report/report.ts'
 import { formatCell } from '../../test/support/report/statistics.ts'
 import { checkNames, FlagError } from '../../test/support/usage.ts'
+import { previousLibrary } from '../messaging/system.ts'
 import { REQUIREMENTS, type Requirement } from '../requirements.ts'
 import { type Entrant, entrantsOf, Schedule } from '../schedule.ts'
 import { type Fleet, startFleet } from '../wide/fleet.ts'
@@ -34,19 +36,27 @@ const MAX_TURN_MS = 1_000
 /** The first turns of new processes, and of rows with a pace, run without pauses. */
 const FIRST_WARM_UPS = 3
 
+/** Returns a function for the CPU time since this call. A thread that ends meanwhile does not lower it. */
+function cpuMeter(pids: readonly number[]): () => number {
+  const read = () => pids.flatMap((pid) => [...cpuByThread(pid)])
+  const before = new Map(read())
+  return () => read().reduce((sum, [thread, time]) => sum + time - (before.get(thread) ?? 0), 0)
+}
+
 async function turnOf(fleet: Fleet, row: Row, isWarmUp: boolean, size: Context['size']): Promise<Sample> {
-  const cpu = () => fleet.pids.reduce((sum, pid) => sum + cpuOf(pid), 0)
   const isPaced = row.pauseMs !== undefined && !isWarmUp
   const cpuMs = TURN_CPU_MS[row.kind === 'local' ? 'local' : isPaced ? 'paced' : 'saturated']
-  const [before, startedAt] = [cpu(), performance.now()]
+  const [cpu, startedAt] = [cpuMeter(fleet.pids), performance.now()]
   let operations = 0
   do operations += await fleet.run(isPaced ? 3 * STEP_MS : STEP_MS, isWarmUp)
-  while (size === 'full' && cpu() - before < 1_000 * cpuMs && performance.now() - startedAt < MAX_TURN_MS)
+  while (size === 'full' && cpu() < 1_000 * cpuMs && performance.now() - startedAt < MAX_TURN_MS)
   return {
-    cpu: (cpu() - before) / operations,
+    cpu: cpu() / operations,
     elapsed: (1_000 * (performance.now() - startedAt)) / operations,
   }
 }
+
+const previousHas = (entry: string): boolean => existsSync(new URL(`${entry}.js`, previousLibrary()))
 
 class WideRun {
   readonly measured: Measured[] = []
@@ -83,6 +93,7 @@ class WideRun {
       for (const row of rows) {
         const entrants = []
         for (const { system, label } of this.#entrantsOf(row.peers)) {
+          if (system === 'previous' && row.via === 'objects' && !previousHas('objects')) continue
           const isCold = !fleets.has(label) || row.pauseMs !== undefined
           const fleet = fleets.get(label) ?? (await startFleet(system, row))
           fleets.set(label, fleet)

@@ -16,7 +16,17 @@ export type Format = 'bytes' | 'letter' | 'text' | 'accents' | 'json' | 'typed' 
 /** How the processes of a group are set up. */
 export type Layout = 'plain' | 'traced' | 'shared' | 'socket.io' | 'agents' | 'local'
 
-type CallVia = 'owner' | 'any' | 'self' | 'handle' | 'churn' | 'query' | 'query-all' | 'fetch' | 'members'
+type CallVia =
+  | 'owner'
+  | 'any'
+  | 'self'
+  | 'handle'
+  | 'objects'
+  | 'churn'
+  | 'query'
+  | 'query-all'
+  | 'fetch'
+  | 'members'
 type MessageVia = 'subject' | 'tags' | 'iterator' | 'event' | 'presence'
 type LocalVia = 'owner' | 'owners' | 'pick' | 'members' | 'scrape'
 
@@ -137,6 +147,9 @@ const GROUPS: Readonly<Record<string, Draft[]>> = {
   ]),
   threads: [TINY, MEDIUM].map((size) =>
     call('handle() in threads', size, 'json', { ...DIRECT, via: 'handle' }),
+  ),
+  objects: [TINY, SMALL].map((size) =>
+    call('objects(), a change of one of 1,000', size, 'json', { via: 'objects', peers: ['Redis'] }),
   ),
   tracing: [call('request() with tracing', TINY, 'json', { ...DIRECT, layout: 'traced' })],
   shares: all({ layout: 'shared' }, [

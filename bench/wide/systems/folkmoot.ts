@@ -48,6 +48,16 @@ async function serve(cluster: Cluster, row: Row, value: Value): Promise<unknown>
     const checked = await typedOf(cluster, row)
     return checked.subscribe(topic, (message) => (row.parts ? partsOf(row, value) : message.value)).ready
   }
+  if (via === 'objects')
+    return (await packed('objects')).objects(cluster, topic, {
+      ...WORKERS,
+      open: () => ({ value }),
+      handle(object, message) {
+        const before = object.value
+        object.value = read(message)
+        return before
+      },
+    })
   if (via === 'churn') return cluster.subscribers(topic)
   if (via === 'query' || via === 'query-all')
     return cluster.on('query', (query) => query.name === topic && query.respond(read(query)))
@@ -67,10 +77,17 @@ async function typedCaller(cluster: Cluster, row: Row): Promise<Operation> {
   }
 }
 
+async function objectCaller(cluster: Cluster, row: Row): Promise<Operation> {
+  const kind = (await packed('objects')).objects(cluster, row.topic, WORKERS)
+  const read = readerOf(row)
+  return (value, i) => kind.request(keyOf(i), value, PATIENT).then(read)
+}
+
 function caller(cluster: Cluster, row: Row): Operation | Promise<Operation> {
   const { topic, via } = row
   const read = readerOf(row)
   if (hasSchema(row)) return typedCaller(cluster, row)
+  if (via === 'objects') return objectCaller(cluster, row)
   if (row.parts)
     return async () => {
       for await (const part of await cluster.request('n1', topic, '', STREAM)) read(part)

@@ -3,8 +3,10 @@ import { HOST } from '../../../test/support/processes/brokers.ts'
 import { PendingRequests, whenReady } from '../../messaging/clients/client.ts'
 import { bodyOf, frameOf, idOf, redisClient } from '../../messaging/clients/redis.ts'
 import { codecOf, PRESENCE, topicOf, topicsOf } from '../values.ts'
-import { callerOf, responderOf } from './plumbing.ts'
+import { callerOf, keyOf, responderOf } from './plumbing.ts'
 import type { Open } from './system.ts'
+
+const LOCK = { condition: 'NX', expiration: { type: 'PX', value: 10_000 } } as const
 
 export const open: Open = async ({ layout, brokerPort }) => {
   const publisher = await redisClient(HOST, brokerPort, 'TLS')
@@ -28,6 +30,16 @@ export const open: Open = async ({ layout, brokerPort }) => {
     },
 
     async caller(row) {
+      if (row.via === 'objects') {
+        const { encode, decode } = await codecOf(row)
+        // The caller locks and loads in one round trip, and saves and unlocks in another. No two calls share a key.
+        return async (value, i) => {
+          const [key, lock] = [`${row.topic} ${keyOf(i)}`, `lock ${keyOf(i)}`]
+          const [, before] = await Promise.all([publisher.set(lock, String(i), LOCK), publisher.get(key)])
+          if (before !== null) decode(before)
+          await Promise.all([publisher.set(key, encode(value)), publisher.del(lock)])
+        }
+      }
       if (row.via === 'churn')
         return async (_, i) => {
           await subscriber.subscribe(`${row.topic}.${i}`, () => undefined)

@@ -26,6 +26,7 @@ interface Modules {
   index: typeof import('folkmoot')
   client: typeof import('folkmoot/client')
   msgpack: typeof import('folkmoot/msgpack')
+  objects: typeof import('folkmoot/objects')
   opentelemetry: typeof import('folkmoot/opentelemetry')
   presence: typeof import('folkmoot/presence')
   'socket.io': typeof import('folkmoot/socket.io')

@@ -8,18 +8,24 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 const THOUSAND = 1_000
 const KIB = 1_024
 
-/** The processor time of all running threads, or of those with a name, in microseconds. */
-export function cpuOf(pid: number, threadName?: string): number {
-  let nanoseconds = 0
+/** The processor time of each running thread, or of those with a name, in microseconds by its ID. */
+export function cpuByThread(pid: number, threadName?: string): Map<string, number> {
+  const times = new Map<string, number>()
   for (const task of readdirSync(`/proc/${pid}/task`)) {
     try {
       if (threadName && readFileSync(`/proc/${pid}/task/${task}/comm`, 'utf8').trim() !== threadName) continue
-      nanoseconds += Number(readFileSync(`/proc/${pid}/task/${task}/schedstat`, 'utf8').split(' ')[0])
+      const [nanoseconds] = readFileSync(`/proc/${pid}/task/${task}/schedstat`, 'utf8').split(' ')
+      times.set(task, Number(nanoseconds) / THOUSAND)
     } catch {
       // The thread has ended meanwhile.
     }
   }
-  return nanoseconds / THOUSAND
+  return times
+}
+
+/** The sum of these times. */
+export function cpuOf(pid: number, threadName?: string): number {
+  return [...cpuByThread(pid, threadName).values()].reduce((sum, time) => sum + time, 0)
 }
 
 /** The CPU time of this process, user and system. */
