@@ -63,7 +63,8 @@ async function startAgent(system: SystemName): Promise<Agent> {
 export class Servers {
   readonly #stops: (() => Promise<unknown>)[] = []
   #agent: Agent | undefined
-  readonly #ports = new Map<SystemName, number>()
+  #brokerPort: Promise<number> | undefined
+  #seedPort: Promise<number> | undefined
 
   /** All commands use the same agent, so that only the command differs. */
   async agent(system: SystemName): Promise<Agent> {
@@ -75,11 +76,13 @@ export class Servers {
   }
 
   /** The port of the broker, or of a member that responds to the topic `echo`. */
-  async portOf(system: SystemName): Promise<number> {
-    const port =
-      this.#ports.get(system) ?? (await (system === 'NATS' ? this.#startNats() : this.#startSeed()))
-    this.#ports.set(system, port)
-    return port
+  portOf(system: SystemName): Promise<number> {
+    if (system === 'NATS') {
+      this.#brokerPort ??= this.#startNats()
+      return this.#brokerPort
+    }
+    this.#seedPort ??= this.#startSeed()
+    return this.#seedPort
   }
 
   async stop(): Promise<void> {
@@ -100,15 +103,20 @@ export class Servers {
   }
 }
 
-/** Bash's `times` reports the CPU time of its children in milliseconds. */
-async function timed(command: readonly string[]): Promise<Sample> {
-  const script = `for i in $(seq ${RUNS_PER_SAMPLE}); do "$@" >/dev/null || exit; done; times`
+/** Bash's `times` reports its own CPU time and that of its children, in milliseconds. */
+async function timed(command: readonly string[], runs = RUNS_PER_SAMPLE): Promise<Sample> {
+  const script = `times; for ((i = 0; i < ${runs}; i++)); do "$@" >/dev/null || exit; done; times`
   const startedAt = performance.now()
-  const { stdout } = await promisify(execFile)('bash', ['-c', script, 'bash', ...command])
-  const elapsed = ((performance.now() - startedAt) * 1e3) / RUNS_PER_SAMPLE
-  const times = [...stdout.matchAll(/(\d+)m([\d.,]+)s/g)]
-  const [, , user, system] = times.map(([, minutes, seconds]) => 60 * +minutes + +seconds.replace(',', '.'))
-  return { cpu: ((user + system) * 1e6) / RUNS_PER_SAMPLE, elapsed }
+  const { stdout } = await promisify(execFile)('bash', ['--norc', '-c', script, 'bash', ...command])
+  const elapsed = ((performance.now() - startedAt) * 1e3) / runs
+  const [, before, , after] = stdout.split('\n').map(secondsOf)
+  return { cpu: ((after - before) * 1e6) / runs, elapsed }
+}
+
+/** The sum of a line such as `0m0.030s 0m0.008s`. */
+function secondsOf(line: string): number {
+  const times = [...line.replaceAll(',', '.').matchAll(/(\d+)m([\d.]+)s/g)]
+  return times.reduce((sum, [, minutes, seconds]) => sum + 60 * Number(minutes) + Number(seconds), 0)
 }
 
 const program = (code: string) =>
@@ -125,7 +133,9 @@ async function agentStart(system: SystemName): Promise<Sample> {
 async function remoteCommand(line: string, system: SystemName, servers: Servers): Promise<Sample> {
   const { port, rpcPort } = await servers.agent(system)
   const [name, ...args] = line === 'join' ? [line, `${HOST}:${port}`] : line.split(' ')
-  return timed([...commandOf(system), name, `-rpc-addr=${HOST}:${rpcPort}`, ...args])
+  // This command waits for several seconds.
+  const runs = name === 'reachability' ? 1 : RUNS_PER_SAMPLE
+  return timed([...commandOf(system), name, `-rpc-addr=${HOST}:${rpcPort}`, ...args], runs)
 }
 
 async function firstRequest(system: SystemName, servers: Servers): Promise<Sample> {
