@@ -15,6 +15,7 @@ for (const [filter, expected] of [
   ['ROLE=DB', 'one'],
   ['-role=db', 'two six n=1'],
   ['role=d', ''],
+  ['=d', ''],
   ['role=', 'one two'],
   ['key=x=y=', 'six'],
   ['key=x=', ''],

@@ -86,6 +86,14 @@ for (const [type, status] of [
     assert.equal(table.row('a')?.path?.rtt, 2)
   })
 
+test('keeps a round trip across an update, and ignores that of an unknown member', () => {
+  const table = tableOf(member('a'))
+  table.locate([path('new', 1), path('a', 2)])
+  table.apply({ type: 'member-update', at: 3, members: [member('a', { role: 'db' })] })
+  assert.equal(table.row('a')?.path?.rtt, 2)
+  assert.equal(table.size, 1)
+})
+
 test('derives open suspicions from the events of a snapshot', () => {
   const table = new PageMemberTable()
   const members = [member('a'), { ...member('b'), changedAt: 20 }, { ...member('c'), changedAt: 5 }]
