@@ -184,6 +184,12 @@ describe('the page', { skip: withoutBrowser }, () => {
     await page.keyboard.press('ArrowDown')
     await page.keyboard.press('Enter')
     await isOpen(page, 'db-1')
+    await page.keyboard.press('Escape')
+    await hasFocus(rowOf(page, 'db-1'))
+
+    // The focus stays in the list when its row goes.
+    sim.emit({ type: 'member-reap', members: sim.members().filter(({ name }) => name === 'db-1') })
+    await hasFocus(rowOf(page, 'web-2'))
   })
 
   for (const viewport of [PHONE, DESKTOP])
