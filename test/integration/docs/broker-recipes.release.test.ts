@@ -44,11 +44,16 @@ test('streams what a script publishes, and breaks off the streams at a drain', u
   await watcher.waitFor({ status: 'left' }, 1)
   assert.deepEqual(changes, ['resync'])
 
-  const events = sports.body?.pipeThrough(new TextDecoderStream()).getReader() ?? assert.fail()
-  assert.equal((await events.read()).value, 'data: "goal\\n\\ndata: 2"\n\n')
+  let events = ''
+  const broken = assert.rejects(async () => {
+    for await (const text of sports.body?.pipeThrough(new TextDecoderStream()) ?? []) events += text
+  }, /terminated/)
+  await eventually('the event', () => events.includes('data: 2"\n\n'))
   await server.ends('SIGTERM')
   assert.doesNotMatch(server.output, /the result is "deadline"/)
-  await assert.rejects(events.read(), { message: 'terminated' })
+  await broken
+  // A slow run also gets heartbeats.
+  assert.equal(events.replaceAll(/^:\n\n/gm, ''), 'data: "goal\\n\\ndata: 2"\n\n')
 })
 
 test('keeps one member and only the newest handler across reloads', async (t) => {

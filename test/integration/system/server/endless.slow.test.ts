@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { connect, constants, createServer, type ServerHttp2Stream } from 'node:http2'
 import { connect as connectTcp, createServer as createTcpServer } from 'node:net'
+import { Duplex, PassThrough } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { type TestContext, test } from 'node:test'
 import type { SignalOptions } from 'folkmoot'
@@ -66,9 +67,11 @@ async function http2(t: TestContext, options: SignalOptions) {
   const server = createServer({ settings: { enableConnectProtocol: true } })
   const { close } = handle({ server, ...options })
   await listen(server)
-  const socket = connectTcp(portOf(server), '127.0.0.1')
-  const session = connect('http://localhost', { createConnection: () => socket }).on('error', () => undefined)
-  t.after(() => session.destroy())
+  const socket = connectTcp({ host: '127.0.0.1', port: portOf(server) }).on('error', () => undefined)
+  const readable = socket.pipe(new PassThrough())
+  const createConnection = () => Duplex.from({ readable, writable: socket })
+  const session = connect('http://localhost', { createConnection }).on('error', () => undefined)
+  t.after(() => [session.destroy(), socket.destroy()])
   await once(session, 'remoteSettings')
   const open = async (path: string, headers = {}) => {
     const client = session.request({ ':path': path, ...headers }).on('error', () => undefined)
@@ -76,7 +79,7 @@ async function http2(t: TestContext, options: SignalOptions) {
     stream.respond()
     return { client, stream }
   }
-  return { cluster, warnings, close, open }
+  return { cluster, warnings, close, open, freezeClient: () => socket.unpipe(readable) }
 }
 
 test('cancels an endless stream and a WebSocket of HTTP/2, and finishes another stream of their session', async (t) => {
@@ -96,9 +99,10 @@ test('cancels an endless stream and a WebSocket of HTTP/2, and finishes another 
   assert.deepEqual(warnings, [])
 })
 
-test('does not wait for a client of HTTP/2 that has stopped reading its endless stream', async (t) => {
-  const { warnings, close, open } = await http2(t, { isEndless })
+test('does not wait for a client of HTTP/2 that has frozen during its endless stream', async (t) => {
+  const { warnings, close, open, freezeClient } = await http2(t, { isEndless })
   const { stream } = await open('/endless')
+  freezeClient()
   stream.write(Buffer.alloc(1_000_000))
   await close()
   assert.deepEqual(warnings, [])

@@ -7,6 +7,9 @@ import { fileURLToPath } from 'node:url'
 import { eventually } from '../../../support/eventually.ts'
 import { kill, killAtExit } from '../../../support/processes/child-process.ts'
 
+/** A framework takes long to load on a busy machine. */
+const PRINT_WAIT = { within: 120_000, every: 20 }
+
 export class StoppingProcess {
   readonly child: ChildProcess
   readonly #closed: Promise<unknown>
@@ -25,7 +28,7 @@ export class StoppingProcess {
   /** Resolves with the first group of the pattern. */
   async printed(pattern: RegExp): Promise<string> {
     const what = () => `${pattern} in ${this.stdout}${this.stderr}`
-    return (await eventually(what, () => pattern.exec(this.stdout) ?? false, { every: 20 }))[1]
+    return (await eventually(what, () => pattern.exec(this.stdout) ?? false, PRINT_WAIT))[1]
   }
 
   async port(): Promise<number> {
