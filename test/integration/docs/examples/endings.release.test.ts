@@ -18,9 +18,8 @@ const STEADFAST = { deadNodeReclaimTime: 0, pushPullInterval: 1_000 }
 
 /** Starts the program as the member `web`, and a member that it joins. */
 async function joined(t: TestContext, file: string, addition = '') {
-  const options: ClusterOptions = ['server.mjs', 'fastify.mjs'].includes(file)
-    ? { label: 'web.production', encryptionKeys: [FOLKMOOT_KEY] }
-    : {}
+  const label = ['server.mjs', 'fastify.mjs'].includes(file) ? 'web.production' : undefined
+  const options: ClusterOptions = { label, encryptionKeys: [FOLKMOOT_KEY] }
   const member = (nodeName: string) => startLocal(t, { nodeName, ...STEADFAST, ...options })
   const [peer, { url, env }] = [await member('peer'), await onLoopback()]
   const SEEDS = addressOf(peer)
