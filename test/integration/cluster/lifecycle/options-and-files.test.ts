@@ -173,19 +173,6 @@ describe('tags and tagsFile', () => {
     const cluster = await service.withTags({ role: 'web' }, { fixedTags: { port: '2' }, ready: false })
     assert.deepEqual(tagsOf(cluster), { role: 'db', port: '2', starting: 'true' })
   })
-
-  test('queries select a member by the tags that have won, also where its protocol does not announce them', async (t) => {
-    const service = new Service(t)
-    const start = (zone: string) => service.withTags({ zone }, { protocolVersion: 2 })
-    const respondsIn = async (cluster: Cluster, zone: string) => {
-      cluster.on('query', (query) => query.respond(''))
-      const { answers } = await cluster.query('who', '', { tags: { zone }, timeout: 30_000 }).finished
-      return answers.length === 1
-    }
-    await (await start('east')).setTags({ zone: 'west' })
-    assert.ok(await respondsIn(await start('east'), 'west'))
-    assert.ok(await respondsIn(await start('north'), 'north'))
-  })
 })
 
 test('a crash of the threads is no change of the options', async (t) => {

@@ -6,6 +6,7 @@ import { writeKeyring } from '../../../../src/dispatch/files/keyring.ts'
 import { writeTags } from '../../../../src/dispatch/files/tags-file.ts'
 import type { FileOutcome } from '../../../../src/mail/mail.ts'
 import type { ClusterOptions } from '../../../../src/options/options.ts'
+import { encodeTagFilter } from '../../../../src/wire/messages/query-filters.ts'
 import { LoneDispatch } from '../../../support/actors/dispatch-alone.ts'
 import { utf8 } from '../../../support/text.ts'
 
@@ -125,4 +126,12 @@ test('logs that a changed option has replaced its file', () => {
     finish(lone, WRITTEN)
     assert.match(lone.logged.join(), /^info .* changed, and replaces? .* of (keys|tags)\.json$/)
   }
+})
+
+test('applies query filters to the tags of the file, which protocol 2 does not announce', () => {
+  const lone = starting({ tagsFile: 'tags.json', protocolVersion: 2 })
+  finish(lone, { ok: true, bytes: writeTags({ zone: 'west' }) })
+  finishFingerprint(lone)
+  lone.receive({ filters: [encodeTagFilter('zone', '^west$')] })
+  assert.equal(lone.queries.length, 1)
 })
