@@ -19,7 +19,7 @@ class Group extends Set<Entry> {
   }
 }
 
-export class Entries {
+export class EntryTable {
   size = 0
   /** A key with one entry, as in a registry of devices, has no group. */
   readonly #byKey = new Map<string, Entry | Group>()

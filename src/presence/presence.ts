@@ -8,7 +8,7 @@ import type { StandardSchema } from '../typed/standard-schema.ts'
 import { Counters } from '../util/counters.ts'
 import { PRESENCE_TOPIC_PREFIX } from '../util/presence-topic.ts'
 import type { PresenceContext } from './context.ts'
-import { Entries } from './entries.ts'
+import { EntryTable } from './entries.ts'
 import { Owner } from './owner.ts'
 import { Peers } from './peers.ts'
 import { register } from './registry.ts'
@@ -16,7 +16,7 @@ import type { InvalidEntry, Presence, PresenceEntry, PresenceEvents, PresenceHan
 
 export class OpenPresence extends EventEmitter<PresenceEvents> implements Presence {
   readonly #context: PresenceContext & { isClosed: boolean }
-  readonly #entries = new Entries(() => this.listenerCount('change') > 0)
+  readonly #entries = new EntryTable(() => this.listenerCount('change') > 0)
   readonly #owner: Owner
   readonly #peers: Peers
   readonly #cleanups: (() => void)[]

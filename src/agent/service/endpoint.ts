@@ -8,7 +8,7 @@ import { sleep } from '../../system/timers.ts'
 import { Backoff } from '../../util/backoff.ts'
 import { type RpcAddress, RpcListener } from '../process/rpc-server.ts'
 import type { ServedCluster } from '../served-cluster.ts'
-import { Holder } from './holder.ts'
+import { AddressHolder } from './holder.ts'
 import { recordOwner, removeStaleSocket, socketIdOf } from './socket-file.ts'
 
 /**
@@ -31,7 +31,7 @@ export class AgentEndpoint {
   readonly #log: (text: string) => void
   readonly #closing = new AbortController()
   #listening: Listening | undefined
-  #holder: Holder | undefined
+  #holder: AddressHolder | undefined
   #keeping: Promise<void> | undefined
 
   constructor(address: RpcAddress, log: (text: string) => void) {
@@ -105,7 +105,7 @@ export class AgentEndpoint {
         this.listener?.open(member)
       } catch {
         signal.throwIfAborted()
-        this.#holder = new Holder(dialed)
+        this.#holder = new AddressHolder(dialed)
         if (await this.#holder.closed) backoff.reset()
         await sleep(backoff.next(Math.random()), { signal })
       }

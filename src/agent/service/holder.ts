@@ -8,7 +8,7 @@ import { RPC_VERSION } from '../rpc/records.ts'
 /** `unknown`: it does not respond, or rejects the token, which a deployment may have changed. */
 export type Identity = 'same-member' | 'other' | 'unknown'
 
-export class Holder {
+export class AddressHolder {
   /** Resolves when the connection has closed, with whether its handshake had succeeded. */
   readonly closed: Promise<boolean>
   readonly #rpc: RpcClient

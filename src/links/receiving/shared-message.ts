@@ -1,12 +1,12 @@
 /** A published message in the buffers of iterators. They share it, so a burst takes its memory only once. */
 import type { Account } from '../memory-budget.ts'
 import type { Message } from '../types.ts'
-import { type Call, ReceivedMessage } from './call.ts'
+import { type Call, ReceivedMessage, type UnreadMessage } from './call.ts'
 
 /** The entry in the buffer of each further iterator. */
 const ENTRY_BYTES = 16
 
-export class SharedMessage {
+export class SharedMessage implements UnreadMessage {
   readonly #call: Call
   readonly #hasOneSubscriber: boolean
   /** The buffers that it is in. */
@@ -17,7 +17,6 @@ export class SharedMessage {
     this.#hasOneSubscriber = hasOneSubscriber
   }
 
-  /** What it counts toward the limit of each iterator. */
   get size(): number {
     return this.#call.size
   }
@@ -32,7 +31,6 @@ export class SharedMessage {
     account.bytes -= this.#holders === 0 ? this.size : ENTRY_BYTES
   }
 
-  /** Returns a message that its reader may change. */
   toMessage(): Message {
     const { text, payload } = this.#call.frame
     return new ReceivedMessage(this.#call, text ?? (this.#hasOneSubscriber ? payload : payload.slice()))

@@ -1,7 +1,7 @@
 /** The pages of one session and the table of entries, without a network. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Entries } from '../../../src/presence/entries.ts'
+import { EntryTable } from '../../../src/presence/entries.ts'
 import { MAX_PAGE } from '../../../src/presence/protocol.ts'
 import { ReaderSession } from '../../../src/presence/session.ts'
 
@@ -44,7 +44,7 @@ test('asks for a poll at exactly a page of unacknowledged bytes, also after a st
 
 test('collects changes only while somebody listens', () => {
   for (const isWatched of [false, true]) {
-    const entries = new Entries(() => isWatched)
+    const entries = new EntryTable(() => isWatched)
     entries.add(READER, 'key', 0, { sinceUs: 1, orderUs: 1 })
     assert.equal([...entries.takeChanges()].length, Number(isWatched))
   }
