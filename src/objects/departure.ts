@@ -1,6 +1,6 @@
 /** Takes a holder through the stages of a drain, which `decisions.ts` describes, and counts what is lost. */
 import type { Departure } from '../cluster/object-kinds.ts'
-import type { Stage } from './decisions.ts'
+import { STAGES, type Stage } from './decisions.ts'
 import type { Holder } from './holder.ts'
 import type { Reports } from './reports.ts'
 import { NO_STATE } from './states.ts'
@@ -12,8 +12,9 @@ export class HolderDeparture implements Departure {
   readonly #name: string
   readonly #holder: Holder
   readonly #reports: Reports
-  #timers: ReturnType<typeof setTimeout>[] = []
+  readonly #timers: ReturnType<typeof setTimeout>[] = []
   #isFinished = false
+  #problem: string | undefined
 
   constructor(name: string, holder: Holder, reports: Reports) {
     this.#name = name
@@ -25,16 +26,17 @@ export class HolderDeparture implements Departure {
     const { table, handOver, situation } = this.#holder
     const { entries } = table
     const { agreement, stage } = situation
+    if (this.#isFinished) return true
     if (entries.objectCount + handOver.size > 0 || table.hasDueSteps) return false
     if (stage === 'overdue') return entries.kept.size === 0 || !agreement.view.hasReady
     return entries.size === 0 || (!agreement.view.hasReady && !agreement.isFenced)
   }
 
   begin(deadlineMs: number): void {
-    this.#timers = [
+    this.#timers.push(
       setTimeout(() => this.#enter('hurried'), STAGE_STARTS.hurried * deadlineMs),
       setTimeout(() => this.#onOverdue(), STAGE_STARTS.overdue * deadlineMs),
-    ]
+    )
     this.#enter('moving')
     this.#holder.showReadiness()
   }
@@ -48,7 +50,11 @@ export class HolderDeparture implements Departure {
   }
 
   finish(): string | undefined {
-    if (this.#isFinished) return undefined
+    if (!this.#isFinished) this.#problem = this.#finish()
+    return this.#problem
+  }
+
+  #finish(): string | undefined {
     const { table, situation } = this.#holder
     const { objectCount } = table.entries
     const states = table.entries.kept.size + table.lostStates
@@ -77,9 +83,11 @@ export class HolderDeparture implements Departure {
     this.#holder.stop()
   }
 
+  /** A `leave()` during a drain begins the stages again, with a deadline of its own. */
   #enter(stage: Stage): void {
-    this.#holder.situation.stage = stage
-    this.#holder.table.review()
+    const { situation, table } = this.#holder
+    if (STAGES.indexOf(stage) > STAGES.indexOf(situation.stage)) situation.stage = stage
+    table.review()
   }
 
   #onOverdue(): void {

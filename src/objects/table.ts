@@ -15,6 +15,8 @@ import type { CloseReason, ObjectsOptions } from './types.ts'
 /** Opens without a call, closes and hand-overs at once. It spares the database, and is lifted in a hurry. */
 const MAX_BACKGROUND_STEPS = 512
 const MAX_STEPS_PER_TURN = 4_096
+/** The idle objects that `makeRoom()` looks at. One that cannot be saved must stay open. */
+const MAX_ROOM_CANDIDATES = 64
 /** A duplicate that hangs must not hold up the agreement, and with it all other keys. */
 const MAX_DUPLICATE_WAIT_MS = 5_000
 
@@ -110,14 +112,17 @@ export class Table {
     return object
   }
 
-  /** Closes the object that has been idle for longest. Returns undefined if none may close. */
-  closeOldest(): Promise<void> | undefined {
-    for (let entry = this.entries.idle.oldest; entry?.object !== undefined; entry = entry.newer) {
-      if (mayCloseIdle(this.#context.situation, entry, entry.object))
-        return this.#close(entry, entry.object, 'idle')
-      if (!this.unsaved.has(entry)) break
+  /** Closes the object that has been idle for longest. Resolves with whether that has freed its place. */
+  async makeRoom(): Promise<boolean> {
+    let entry = this.entries.idle.oldest
+    for (let tried = 0; entry?.object !== undefined && tried < MAX_ROOM_CANDIDATES; tried++) {
+      if (mayCloseIdle(this.#context.situation, entry, entry.object)) {
+        await this.#close(entry, entry.object, 'idle')
+        return entry.isTrace
+      }
+      entry = entry.newer
     }
-    return undefined
+    return false
   }
 
   /** Takes an entry of a batch. `maxObjects` does not apply, since a refusal would lose the state. */
@@ -213,7 +218,9 @@ export class Table {
     // Calls that wait can follow an object that moves. In a hurry, none holds up a shutdown either.
     const mustYield = reason !== undefined && (reason === 'moving' || isHurried(situation))
     const isFree = !object.isBusy && (mustYield || !object.hasWaitingCalls)
-    const isIdle = entry.listedAt <= now - settings.idleTimeout && mayCloseIdle(situation, entry, object)
+    const isDue =
+      entry.listedAt <= now - settings.idleTimeout || (this.unsaved.size > 0 && this.unsaved.has(entry))
+    const isIdle = isDue && mayCloseIdle(situation, entry, object)
     if (reason !== undefined && (isFree || object.isOverdue)) void this.#close(entry, object, reason)
     else if (isIdle) void this.#close(entry, object, 'idle')
     else if (situation.agreement.isFenced || (mustYield && isHurried(situation) && object.pins === 0)) {
@@ -327,9 +334,7 @@ export class Table {
     this.unsaved.set(entry, messageOf(error))
     object.awaitsRetry = true
     object.isServing = true
-    entry.phase = 'open'
-    // If it was idle, it still is, and closes at the next tick.
-    this.entries.relist(entry, this.#context.now(), true)
+    this.#setPhase(entry, 'open')
   }
 
   #reopenStuck(entry: Entry, closed: LiveObject, state: unknown, error: unknown): void {

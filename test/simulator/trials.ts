@@ -1,8 +1,10 @@
 /** The kinds of runs that find planted bugs. */
+import { ObjectRuleBroken } from '../support/objects/judge.ts'
 import { CALM, chaos, play, type Scenario, ScenarioFailed, World } from '../support/simulated/simulator.ts'
 import { ON_BAD_NETWORK, playBurst, WHOLE } from './gossip/events/event-bursts.ts'
 import { runLinks } from './links/run.ts'
 import { runSharedLinks } from './links/shared-run.ts'
+import { runObjects } from './objects/run.ts'
 import { runPresence } from './presence/run.ts'
 import { Broken } from './presence/user.ts'
 import { LeadBroken, runLead } from './stores/run.ts'
@@ -75,6 +77,11 @@ export const TRIALS = {
       throw error
     }
   },
+  'objects, deploy': objectsIn('deploy', 'scaling'),
+  'objects, blocked': objectsIn('blocked', 'blocked'),
+  'objects, breaks': objectsIn('broken links', 'broken links'),
+  'objects, freeze': objectsIn('freeze', 'freeze'),
+  'objects, partition': objectsIn('partition', 'partition'),
   links: linksIn(),
   'links, breaks': linksIn('breaking connections'),
   'links, blocked': linksIn('blocked subscriber'),
@@ -89,6 +96,18 @@ export const TRIALS = {
 function linksIn(...episodes: string[]): (seed: number) => Promise<string | undefined> {
   return async (seed) =>
     (await runLinks(seed, episodes.length > 0 ? episodes : undefined)).violations.at(0)?.rule
+}
+
+function objectsIn(...episodes: string[]): (seed: number) => Promise<string | undefined> {
+  return async (seed) => {
+    try {
+      await runObjects(seed, episodes)
+      return undefined
+    } catch (error) {
+      if (error instanceof ObjectRuleBroken) return error.rule
+      throw error
+    }
+  }
 }
 
 export type Trial = keyof typeof TRIALS

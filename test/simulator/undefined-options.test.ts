@@ -7,6 +7,7 @@ import type { ClientOptions } from 'folkmoot/client'
 import type { ConsulOptions } from 'folkmoot/consul'
 import type { DashboardOptions } from 'folkmoot/dashboard'
 import type { EtcdOptions, LeadOptions } from 'folkmoot/etcd'
+import type { CallOptions, ObjectsOptions } from 'folkmoot/objects'
 import type { PostgresOptions } from 'folkmoot/postgres'
 import type { PresenceOptions } from 'folkmoot/presence'
 import { type SimulationOptions, simulate } from 'folkmoot/simulator'
@@ -43,11 +44,13 @@ type AllOptions =
   | folkmoot.UserEventOptions
   | folkmoot.WaitOptions
   | AdapterOptions
+  | CallOptions
   | ClientOptions
   | ConsulOptions
   | DashboardOptions
   | EtcdOptions
   | LeadOptions
+  | ObjectsOptions
   | PostgresOptions
   | PresenceOptions
   | ServeOptions

@@ -256,4 +256,111 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
     changes: [['this.#rows.length = rest', 'this.#rows.length = rest; this.#context.entries.takeChanges()']],
     trial: 'presence',
   },
+  'objects: a holder begins before its join': {
+    source: 'src/objects/view-watch.ts',
+    changes: [["while (this.#cluster.state === 'alive' && !(await this.#hasJoined()));", '']],
+    trial: 'objects, deploy',
+  },
+  'objects: an owner opens a key before it has agreed': {
+    source: 'src/objects/agreement.ts',
+    changes: [['this.#allCandidates?.ownerOf(hash)', 'this.view.candidates.ownerOf(hash)']],
+    trial: 'objects, deploy',
+  },
+  'objects: a holder that was not ready counts as the earlier owner': {
+    source: 'src/objects/agreement.ts',
+    changes: [['lists.every(', 'lists.some(']],
+    trial: 'objects, breaks',
+  },
+  'objects: a holder answers in another view': {
+    source: 'src/objects/agreement.ts',
+    changes: [[' && view === this.view.digest', '']],
+    trial: 'objects, deploy',
+  },
+  'objects: a first holder agrees although a member is unreachable': {
+    source: 'src/objects/agreement.ts',
+    changes: [["round.phase === 'asking' && isComplete", "round.phase === 'asking'"]],
+    trial: 'objects, blocked',
+  },
+  'objects: an owner ignores what others hold': {
+    source: 'src/objects/agreement.ts',
+    changes: [['this.#elsewhere = round.copies', '']],
+    trial: 'objects, deploy',
+  },
+  'objects: a call that may have run is repeated': {
+    source: 'src/objects/caller.ts',
+    changes: [['if (mayHaveRun || ', 'if (']],
+    trial: 'objects, breaks',
+  },
+  'objects: a refused call is not repeated': {
+    source: 'src/objects/caller.ts',
+    changes: [['if (refusal !== undefined) return', "if (refusal?.reason === '') return"]],
+    trial: 'objects, deploy',
+  },
+  'objects: an object moves before its owner has agreed': {
+    source: 'src/objects/decisions.ts',
+    changes: [
+      ['canMove && agreement.invitationOf(entry.owner) !== undefined', 'canMove && entry.owner !== self'],
+    ],
+    trial: 'objects, freeze',
+  },
+  'objects: an object closes during a call': {
+    source: 'src/objects/table.ts',
+    changes: [['!object.isBusy && (mustYield', '(mustYield']],
+    trial: 'objects, deploy',
+  },
+  'objects: a repeated batch is applied again': {
+    source: 'src/objects/channel.ts',
+    changes: [['if (!(number > sender.lastNumber)) return sender.wasTaken', '']],
+    trial: 'objects, breaks',
+  },
+  'objects: a holder answers while a batch is unconfirmed': {
+    source: 'src/objects/holder.ts',
+    changes: [['this.handOver.isSettled && ', '']],
+    trial: 'objects, breaks',
+  },
+  'objects: an owner takes a batch of an earlier round': {
+    source: 'src/objects/agreement.ts',
+    changes: [['this.isAgreed && round === this.#round.number', 'round > 0']],
+    trial: 'objects, breaks',
+  },
+  'objects: the older copy wins': {
+    source: 'src/objects/conflicts.ts',
+    changes: [['b.since - a.since', 'a.since - b.since']],
+    trial: 'objects, freeze',
+  },
+  'objects: the copy of a minority wins': {
+    source: 'src/objects/conflicts.ts',
+    changes: [['2 * side >= holders', 'side >= 0']],
+    trial: 'objects, partition',
+  },
+  'objects: the copy that has lost stays open': {
+    source: 'src/objects/agreement.ts',
+    changes: [['this.#ports.drop(losers.get(this.#self) ?? [])', '']],
+    trial: 'objects, freeze',
+  },
+  'objects: a closed key leaves no trace': {
+    source: 'src/objects/decisions.ts',
+    changes: [[' || !agreement.missing.isEmpty', '']],
+    trial: 'objects, freeze',
+  },
+  'objects: a new holder does not learn of missing ones': {
+    source: 'src/objects/agreement.ts',
+    changes: [['page === 0 ? this.missing.list(now) : []', '[]']],
+    trial: 'objects, freeze',
+  },
+  'objects: a second answer is ignored': {
+    source: 'src/objects/agreement.ts',
+    changes: [['round.answered.has(holder)) return this.#ask(now)', 'round.answered.has(holder)) return']],
+    trial: 'objects, partition',
+  },
+  'objects: a holder ignores its own pause': {
+    source: 'src/objects/holder.ts',
+    changes: [['if (hasPaused) this.#agreement.onPause(now)', '']],
+    trial: 'objects, freeze',
+  },
+  'objects: a holder serves and closes after its own pause': {
+    source: 'src/objects/agreement.ts',
+    changes: [['this.#hasPaused = true', '']],
+    trial: 'objects, freeze',
+  },
 }

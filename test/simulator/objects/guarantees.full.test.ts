@@ -1,0 +1,33 @@
+/** The guarantees of objects under random episodes. planted-bugs/ proves that the rules can fail. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { IS_RELEASE, SEED, scaled } from '../../support/scale.ts'
+import { seedRange } from '../campaign/stored-seeds.ts'
+import { EPISODE_NAMES, runObjects } from './run.ts'
+
+const SEEDS = scaled(IS_RELEASE ? 28 : EPISODE_NAMES.length)
+
+test(`keeps the guarantees of objects over ${SEEDS} seeds`, async (t) => {
+  const sums: Record<string, number> = {}
+  const failures: string[] = []
+  for (const seed of seedRange((SEED - 1) * SEEDS + 1, SEEDS)) {
+    try {
+      for (const [name, count] of Object.entries(await runObjects(seed)))
+        sums[name] = (sums[name] ?? 0) + count
+    } catch (error) {
+      failures.push(`seed ${seed}: ${error}`)
+    }
+  }
+  t.diagnostic(JSON.stringify(sums))
+  assert.deepEqual(failures, [])
+  const outcomes = ['idle', 'moving', 'shutdown', 'duplicate'].map((reason) => `closed as ${reason}`)
+  if (SEEDS >= EPISODE_NAMES.length)
+    assert.deepEqual(
+      [...EPISODE_NAMES, ...outcomes].filter((name) => sums[name] === undefined),
+      [],
+    )
+})
+
+test('keeps them among 30 instances', async () => {
+  await runObjects(SEED, IS_RELEASE ? ['deploy', 'crash', 'freeze', 'partition'] : ['deploy'], 30)
+})
