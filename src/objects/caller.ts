@@ -112,7 +112,9 @@ export class Caller {
   }
 
   #start(call: Call, payload: unknown, given = NO_OPTIONS): Result {
-    const options = given.timeout === undefined ? { ...given, timeout: DEFAULT_TIMEOUT_MS } : { ...given }
+    const { timeout = DEFAULT_TIMEOUT_MS } = given
+    // Each property costs time in the validation, so the usual call has no others.
+    const options: SendOptions = given === NO_OPTIONS ? { timeout } : { ...given, timeout }
     const first = this.#hooks.request(this.#targetOf(call.subject), call.topic, payload, options, call)
     options.headers &&= { ...options.headers }
     return first.catch((error: unknown) => this.#repeat(call, options, error))

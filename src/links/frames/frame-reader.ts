@@ -127,8 +127,9 @@ export class FrameReader {
       this.#missing = length
     } else {
       this.cost += this.#frameCost
-      if (isHeaders) this.#headers = bytes.toString(undefined, start, start + length)
-      else this.#sink.onFrame(this.#withPayload(frame, bytes, start, length))
+      if (!isHeaders) this.#sink.onFrame(this.#withPayload(frame, bytes, start, length))
+      // A frame that only carries a subject has `{}`, and nothing so short can hold a header.
+      else if (length > 2) this.#headers = bytes.toString(undefined, start, start + length)
       return start + length
     }
     if (this.#missing === 0) this.cost += this.#frameCost

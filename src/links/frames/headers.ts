@@ -10,6 +10,8 @@ import { encodeFrame, encodeName, FRAME } from './protocol.ts'
 const NO_HEADERS: MessageHeaders = Object.freeze(Object.create(null))
 const NO_JSON = '{}'
 const NO_JSON_BYTES = Buffer.from(NO_JSON)
+/** One array for each length. */
+const ASCII_SUBJECTS = Array.from({ length: 65 }, (_, length) => new Uint8Array(length))
 
 /** Returns undefined if there is neither. Throws InvalidArgument and MessageTooLarge. */
 export function encodeHeaders(
@@ -22,8 +24,21 @@ export function encodeHeaders(
   if (json === undefined && subject === undefined) return undefined
   // Pass the subject as bytes. A string would go through the cache of encoded topics, and many
   // subjects would flush it.
-  const name = subject === undefined ? '' : encodeName(call, 'subject', subject)
+  const name = subject === undefined ? '' : (asciiOf(subject) ?? encodeName(call, 'subject', subject))
   return encodeFrame(FRAME.headers, 0, name, json ?? NO_JSON_BYTES, undefined, allocate)
+}
+
+/** The bytes of a short ASCII subject, until the next call. `Buffer.from()` takes several times as long. */
+function asciiOf(subject: unknown): Uint8Array | undefined {
+  if (typeof subject !== 'string' || subject === '' || subject.length >= ASCII_SUBJECTS.length)
+    return undefined
+  const bytes = ASCII_SUBJECTS[subject.length]
+  for (let i = 0; i < subject.length; i++) {
+    const code = subject.charCodeAt(i)
+    if (code > 0x7f) return undefined
+    bytes[i] = code
+  }
+  return bytes
 }
 
 function jsonOf(call: string, headers: unknown): string | undefined {
