@@ -206,20 +206,23 @@ const EPISODES: Readonly<Record<string, (run: Run) => Promise<void>>> = {
     await run.sim.advance('3s')
     await run.stop(run.pick(1))
   },
+  /** The views differ for longer, and change again before a hand-over has ended. */
   async 'broken links'(run) {
     const { weather } = run.sim
     await withFault(run, {}, async () => {
-      const added = await run.sim.start(2)
-      run.sim.weather = { ...weather, breaks: 0.03 }
-      for (const node of added) {
-        await run.sim.advance('2s')
-        await run.sim.settled(node.cluster.setTags({ starting: 'true' }))
-        await run.sim.advance('2s')
-        await run.sim.settled(node.cluster.setTags({}))
+      run.sim.weather = { ...weather, breaks: 0.05 }
+      const changes: Promise<unknown>[] = []
+      for (let change = 0; change < 20; change++) {
+        const [{ cluster }] = run.pick(1)
+        const isReady = cluster.localMember().tags.starting === undefined
+        changes.push(cluster.setTags(isReady ? { starting: 'true' } : {}))
+        await run.sim.advance(run.random.below(1_000))
       }
       run.sim.weather = weather
+      await run.sim.settled(
+        Promise.all([...changes, ...run.holders.map(({ cluster }) => cluster.setTags({}))]),
+      )
     })
-    await run.stop(run.pick(2))
   },
   async crash(run) {
     const [node] = run.pick(1)

@@ -274,7 +274,7 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
   'objects: a holder answers in another view': {
     source: 'src/objects/agreement.ts',
     changes: [[' && view === this.view.digest', '']],
-    trial: 'objects, deploy',
+    trial: 'objects, breaks',
   },
   'objects: a first holder agrees although a member is unreachable': {
     source: 'src/objects/agreement.ts',
