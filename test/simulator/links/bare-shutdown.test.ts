@@ -70,3 +70,13 @@ for (const before of ['leave', 'drain'] as const)
     assert.equal((await sim.settled(job)).text(), 'done')
     assert.equal(others[0].cluster.member('n1')?.status, 'left')
   })
+
+test('disposal waits for the last step of a drain, after its leave', async (t) => {
+  const { sim, cluster, others } = await scene(t)
+  others[0].cluster.subscribe('job', () => new Promise((resolve) => setTimeout(resolve, 8_000, 'done')))
+  const job = cluster.request('n2', 'job', '', { timeout: 10_000 })
+  const drained = cluster.drain()
+  await sim.until(() => cluster.state === 'left')
+  const [reply] = await sim.settled(Promise.all([job, drained, cluster[Symbol.asyncDispose]()]))
+  assert.equal(reply.text(), 'done')
+})

@@ -338,11 +338,19 @@ export async function runLinks(
   episodes?: readonly string[],
   { checksZero = false } = {},
 ): Promise<LinkReport> {
-  const sim = await simulate({ seed, nodes: 0, program: (cluster, node) => run.program(cluster, node) })
+  const sim = await simulate({
+    seed,
+    nodes: 0,
+    pool: 'apart',
+    program: (cluster, node) => run.program(cluster, node),
+  })
   const run: Run = new Run(sim)
   const played = episodes ?? [run.pick(WEIGHTED), run.pick(WEIGHTED)]
   try {
-    await sim.start(3 + run.random.below(2), run.options)
+    // The programs run before the joins, since the rules expect every listed member to respond at once.
+    const [first, second, ...others] = await sim.start(3 + run.random.below(2), run.options)
+    const joins = [second, ...others].map(({ cluster }) => cluster.join([first.address]))
+    await sim.settled(Promise.all([first.cluster.join([second.address]), ...joins]))
     await sim.until(() => sim.isOneView)
     await sim.advance(run.random.below(2_000))
     for (const name of played) await EPISODES[name].play(run)
