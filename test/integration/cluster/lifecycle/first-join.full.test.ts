@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { createServer, type Socket } from 'node:net'
+import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import Fastify from 'fastify'
 import type { ClusterOptions } from 'folkmoot'
@@ -40,6 +41,23 @@ test('a message that is published right after create() arrives', async (t) => {
   seed.subscribe('news', () => void received++)
   assert.equal(await run(t, 'publish and drain', { seeds: [addressOf(seed)] }), 'done')
   assert.equal(received, 1)
+})
+
+test('so does one of a member that has only a snapshot, or only rejoin.seeds', async (t) => {
+  const seed = await member(t)
+  let received = 0
+  seed.subscribe('news', () => void received++)
+  const stored = { snapshotPath: join(folderOf(t, 'snapshot-'), 'snapshot'), rejoinAfterLeave: true }
+  const seeds = [addressOf(seed)]
+  for (const [i, options] of [{ ...stored, seeds }, stored, { rejoin: { seeds } }].entries()) {
+    assert.equal(await run(t, 'publish and drain', options), 'done')
+    assert.equal(received, i + 1)
+  }
+})
+
+test('a member starts although the only seed of rejoin.seeds has its name', async (t) => {
+  const seeds = [addressOf(await member(t))]
+  assert.equal((await member(t, { rejoin: { seeds } })).localMember().name, 'seed')
 })
 
 test('requestOwner() right after create() calls the owners that the others compute', async (t) => {
