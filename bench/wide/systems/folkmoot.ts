@@ -51,12 +51,8 @@ async function serve(cluster: Cluster, row: Row, value: Value): Promise<unknown>
   if (via === 'objects')
     return (await packed('objects')).objects(cluster, topic, {
       ...WORKERS,
-      open: () => ({ value }),
-      handle(object, message) {
-        const before = object.value
-        object.value = read(message)
-        return before
-      },
+      open: () => ({ changes: 0, value: structuredClone(value) }),
+      handle: (object) => ({ changes: ++object.changes }),
     })
   if (via === 'churn') return cluster.subscribers(topic)
   if (via === 'query' || via === 'query-all')
@@ -79,8 +75,7 @@ async function typedCaller(cluster: Cluster, row: Row): Promise<Operation> {
 
 async function objectCaller(cluster: Cluster, row: Row): Promise<Operation> {
   const kind = (await packed('objects')).objects(cluster, row.topic, WORKERS)
-  const read = readerOf(row)
-  return (value, i) => kind.request(keyOf(i), value, PATIENT).then(read)
+  return (_, i) => kind.request(keyOf(i), 'change', PATIENT).then((reply) => reply.json())
 }
 
 function caller(cluster: Cluster, row: Row): Operation | Promise<Operation> {

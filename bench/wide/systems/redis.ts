@@ -30,16 +30,15 @@ export const open: Open = async ({ layout, brokerPort }) => {
     },
 
     async caller(row) {
-      if (row.via === 'objects') {
-        const { encode, decode } = await codecOf(row)
-        // The caller locks and loads in one round trip, and saves and unlocks in another. No two calls share a key.
+      // The caller locks and loads in one round trip, and saves and unlocks in another. No two calls share a key.
+      if (row.via === 'objects')
         return async (value, i) => {
           const [key, lock] = [`${row.topic} ${keyOf(i)}`, `lock ${keyOf(i)}`]
-          const [, before] = await Promise.all([publisher.set(lock, String(i), LOCK), publisher.get(key)])
-          if (before !== null) decode(before)
-          await Promise.all([publisher.set(key, encode(value)), publisher.del(lock)])
+          const [, saved] = await Promise.all([publisher.set(lock, String(i), LOCK), publisher.get(key)])
+          const object = saved === null ? { changes: 0, value } : JSON.parse(saved)
+          object.changes += 1
+          await Promise.all([publisher.set(key, JSON.stringify(object)), publisher.del(lock)])
         }
-      }
       if (row.via === 'churn')
         return async (_, i) => {
           await subscriber.subscribe(`${row.topic}.${i}`, () => undefined)
