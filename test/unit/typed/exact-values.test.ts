@@ -120,3 +120,8 @@ test('leaves values with more than 16 levels to the full check', () => {
 test('MessagePack keeps dates, and JSON does not', () => {
   assert.deepEqual([survives(msgpack, new Date(5)), survives(JSON_CODEC, new Date(5))], [true, false])
 })
+
+test('leaves an invalid date, and text that begins with a byte order mark, to the full check of MessagePack', () => {
+  for (const value of [new Date(Number.NaN), '\ufeffa', { '\ufeffa': 1 }])
+    assert.equal(survives(msgpack, value), false)
+})

@@ -48,6 +48,14 @@ test('writes integers as integers, also beyond 32 bits', () => {
   assert.equal(Buffer.from(msgpack.encode(-(2 ** 40))).toString('hex'), 'd3ffffff0000000000')
 })
 
+test('converts the properties of an object, and leaves the object as it was', () => {
+  const made = () => ({ gone: undefined, set: new Set([1]), map: new Map([['a', undefined]]), at: 2 ** 40 })
+  const value = made()
+  const hex = (one: unknown) => Buffer.from(msgpack.encode(one)).toString('hex')
+  assert.equal(hex(value), hex({ set: [1], map: {}, at: 2n ** 40n }))
+  assert.deepEqual(value, made())
+})
+
 test('reads back any value of JSON', () => {
   // A property `__proto__` is left out by the decoder, since it would change the prototype of an
   // object that is merged with others.
