@@ -30,7 +30,7 @@ export interface MemberRecord {
 }
 
 /** Such a member is not probed, so it has no round trip and no path. */
-export function isGone({ status }: { readonly status: Status }): boolean {
+export function isGone({ status }: { readonly status: string }): boolean {
   return status === 'failed' || status === 'left'
 }
 

@@ -378,6 +378,7 @@ describe('beyond the original', { concurrency: 2 }, () => {
     assert.ok(!piped.text.includes('\u001b'))
     await other.shutdown()
     await shows(/TAGS\r\nn2 +\S+ +failed .*\r\nn1 .*\r\n\r\n\d+ s ago {2}n2 failed · suspected by n1\r\n/)
+    for (const text of pictures()) assert.doesNotMatch(text, /\nn2 +\S+ +failed .* ms /)
     for (const text of pictures()) assert.ok(text.split('\n').length <= 7, 'it fits the window')
     // The character that a terminal turns into an interrupt.
     terminal.child.stdin?.write('\u0003')
