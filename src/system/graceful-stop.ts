@@ -10,7 +10,7 @@ import { messageOf } from '../util/error-text.ts'
 import { ClosingServers } from './closing-servers.ts'
 import { showWarning } from './event-loop.ts'
 import type { SignalSettings } from './signal-options.ts'
-import { clearTimeout, performance, setTimeout, sleep } from './timers.ts'
+import { clearTimeout, performance, setImmediate, setTimeout, sleep } from './timers.ts'
 
 /** The methods of a Cluster that `handleSignals()` uses. */
 export interface SignalledCluster {
@@ -47,6 +47,7 @@ export class GracefulStop {
   #drain: DrainOptions | undefined
   #progress: Progress | undefined
   #closed: Promise<void> | undefined
+  #hasEnded = false
 
   /** `onEnded` is called when `ended` has finished or failed. */
   constructor(cluster: SignalledCluster, settings: SignalSettings, onEnded: () => void) {
@@ -59,6 +60,11 @@ export class GracefulStop {
 
   get hasBegun(): boolean {
     return this.#progress !== undefined
+  }
+
+  /** Whether `ended` has finished. */
+  get hasEnded(): boolean {
+    return this.#hasEnded
   }
 
   /** Begins the stop, unless it has begun. Resolves when `ended` has finished, however long that takes. */
@@ -89,7 +95,7 @@ export class GracefulStop {
   #begin(isConsoleClosed: boolean): Progress {
     if (this.#progress === undefined) {
       const shutDown = this.#shutDown(isConsoleClosed)
-      const ended = shutDown.then(async () => void (await this.#settings.ended?.())).finally(this.#onEnded)
+      const ended = shutDown.then(() => this.#callEnded()).finally(this.#onEnded)
       this.#progress = { shutDown, ended }
     }
     return this.#progress
@@ -117,6 +123,14 @@ export class GracefulStop {
     if (nodeCluster.worker?.isConnected()) await sleep(LAST_CONNECTIONS_MS)
     // The channel to a parent process would keep this process alive.
     process.channel?.unref()
+  }
+
+  async #callEnded(): Promise<void> {
+    if (this.#settings.ended === undefined) return
+    await this.#settings.ended()
+    this.#hasEnded = true
+    // `ended` may have raised a signal, which is lost if the listeners are removed before the event loop has read it.
+    await new Promise((resolve) => setImmediate(() => setImmediate(resolve)))
   }
 
   async #waitForEnded({ shutDown, ended }: Progress): Promise<void> {

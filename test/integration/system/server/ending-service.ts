@@ -36,6 +36,15 @@ server.on('upgrade', (_, socket) => socket.write('HTTP/1.1 101 Switching Protoco
 /** As a pool that nobody closes does. */
 const keepAlive = () => setInterval(() => undefined, 1_000)
 
+const raise = (signal: NodeJS.Signals) => process.kill(process.pid, signal)
+/** Unlike real signals, two of these are never merged or delayed. */
+const receiveSigterm = () => process.emit('SIGTERM', 'SIGTERM')
+
+function raiseAfter(ended: () => unknown): void {
+  keepAlive()
+  handleSignals(cluster, { server, ended })
+}
+
 async function ended(): Promise<void> {
   await sleep(50)
   console.log('saved')
@@ -75,15 +84,33 @@ const SCENES: Record<string, () => unknown> = {
   },
 
   'a framework that sends SIGTERM again immediately'() {
-    process.once('SIGTERM', () => process.kill(process.pid, 'SIGTERM'))
+    process.on('SIGTERM', function stop() {
+      process.off('SIGTERM', stop)
+      raise('SIGTERM')
+    })
     return handleBoth()
   },
 
+  'a duplicate of SIGTERM beside once()'() {
+    handleSignals(cluster, { server, drain: false, ended: () => console.log('shut down') })
+    process.once('SIGTERM', () => {
+      const timer = keepAlive()
+      void released.then(ended).finally(() => clearInterval(timer))
+    })
+    process.once('SIGHUP', () => [receiveSigterm(), receiveSigterm()])
+  },
+
+  'an ended that raises SIGTERM': () => raiseAfter(() => void raise('SIGTERM')),
+  'an ended that raises SIGINT': () => raiseAfter(() => ended().then(() => raise('SIGINT'))),
+  'an ended that raises SIGUSR2'() {
+    process.removeAllListeners('SIGUSR2')
+    raiseAfter(() => raise('SIGUSR2'))
+  },
+
   'a duplicate of SIGTERM'() {
-    const receive = () => process.emit('SIGTERM', 'SIGTERM')
     // As after() of Next.js does, this work outlasts the shutdown.
     handleSignals(cluster, { server, drain: false, ended: () => void ended() })
-    process.once('SIGHUP', () => [receive(), receive()])
+    process.once('SIGHUP', () => [receiveSigterm(), receiveSigterm()])
   },
 
   'an exit after close()'() {

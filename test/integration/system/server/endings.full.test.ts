@@ -56,6 +56,15 @@ describe('signals', { concurrency: 2 }, () => {
     assert.match(service.stdout, /saved/)
   })
 
+  test('a duplicate of SIGTERM cuts off no handler that the application has added with once()', async (t) => {
+    const service = await start(t, 'a duplicate of SIGTERM beside once()')
+    service.child.kill('SIGHUP')
+    await service.printed(/shut down/)
+    service.child.kill('SIGUSR2')
+    await service.assertCleanExit()
+    assert.match(service.stdout, /saved/)
+  })
+
   test('a server that listens after the shutdown does not keep the process alive', async (t) => {
     const service = new StoppingProcess(t, PROGRAM, ['a slow start'])
     await service.printed(/starting/)
@@ -73,6 +82,14 @@ describe('ended', { concurrency: 2 }, () => {
     assert.match(service.stdout, /saved/)
     assert.equal(service.stderr, '')
   })
+
+  for (const signal of ['SIGTERM', 'SIGINT', 'SIGUSR2'])
+    test(`can end the process with ${signal}`, async (t) => {
+      const service = await start(t, `an ended that raises ${signal}`)
+      service.child.kill('SIGTERM')
+      assert.equal(await service.exited(), signal)
+      assert.equal(service.stderr, '')
+    })
 
   test('goes on after a warning if it awaits close()', async (t) => {
     const service = await start(t, 'a hook of Fastify that awaits close()')
