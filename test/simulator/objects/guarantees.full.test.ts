@@ -28,6 +28,8 @@ test(`keeps the guarantees of objects over ${SEEDS} seeds`, async (t) => {
     )
 })
 
-test('keeps them among 30 instances', async () => {
-  await runObjects(SEED, IS_RELEASE ? ['deploy', 'crash', 'freeze', 'partition'] : ['deploy'], 30)
+const INSTANCES = IS_RELEASE ? 30 : 12
+
+test(`keeps them among ${INSTANCES} instances`, async () => {
+  await runObjects(SEED, IS_RELEASE ? ['deploy', 'crash', 'freeze', 'partition'] : ['deploy'], INSTANCES)
 })

@@ -231,3 +231,12 @@ test('applies each batch once although links keep breaking in the hand-overs', a
   assert.equal(await scene.metric('objects.duplicates'), 0)
   await scene.expect(a, 2, keys)
 })
+
+test('opens nothing before the join, although create() has stopped waiting for a slow seed function', async (t) => {
+  const scene = await Scene.start(t, 1, () => IN_MEMORY, { pool: 'apart' })
+  const [a] = scene.nodes
+  await scene.expect(a, 1)
+  const [b] = await scene.sim.start(1, { seeds: [() => sleep(7_000).then(() => [a.address])] })
+  assert.equal(b.cluster.memberCount, 1)
+  await scene.expect(b, 2)
+})

@@ -2,6 +2,7 @@
 import type { Cluster } from 'folkmoot'
 import type { Objects } from 'folkmoot/objects'
 import { type SimulatedProcess, type Simulation, simulate } from 'folkmoot/simulator'
+import { deferred } from '../../../src/util/deferred.ts'
 import { SeededRandom } from '../../../src/util/random.ts'
 import { type ConfirmedCall, Judge, ObjectRuleBroken } from '../../support/objects/judge.ts'
 import { keysOf, kindOf, openKinds, READ, sleep, WATCH } from '../../support/objects/lists.ts'
@@ -30,6 +31,8 @@ class Run {
   readonly #concurrency: number
   #kindOf: ((key: string) => Objects) | undefined
   #starts = 0
+  readonly #begun = deferred()
+  #hasBegun = false
   /** While it is set, the keys have time to become idle. */
   isQuiet = false
 
@@ -53,6 +56,23 @@ class Run {
 
   readonly program = (cluster: Cluster, { name }: SimulatedProcess): void => {
     if (name === 'n1') return
+    // The first holders have lists of each other's topics already, and add the kinds at the same moment.
+    const isFirst = name !== 'n2' && !this.#hasBegun
+    if (isFirst)
+      void Promise.all([cluster.subscribers('other'), this.#begun.promise]).then(() =>
+        this.#start(cluster, name, KEYS),
+      )
+    else this.#start(cluster, name, [])
+  }
+
+  async begin(): Promise<void> {
+    await this.sim.advance('1s')
+    this.#hasBegun = true
+    this.#begun.resolve()
+    await this.sim.advance('1s')
+  }
+
+  #start(cluster: Cluster, name: string, firstKeys: readonly string[]): void {
     const process = { id: `${name}.${++this.#starts}`, isStopping: false }
     this.#processes.set(name, process)
     const kindOfKey = openKinds(
@@ -70,6 +90,7 @@ class Run {
           },
     )
     if (name === 'n2') this.#kindOf = kindOfKey
+    for (const key of firstKeys) void this.#call(process.id, kindOfKey(key), key)
     void (async () => {
       for (
         ;
@@ -166,10 +187,8 @@ async function withFault(
   judge.mayFail = false
   if (losers.length === 0) return
   // A state in memory ends with the process that holds it, whoever has changed it before.
-  judge.excuseLosses(
-    (call) =>
-      !lost.includes(call.process) && (kindOf(call.key) === 'saved' || call.id > lastId) && mustSurvive(call),
-  )
+  const wasSaved = ({ key, process }: ConfirmedCall) => kindOf(key) === 'saved' && !lost.includes(process)
+  judge.excuseLosses((call) => (wasSaved(call) || call.id > lastId) && mustSurvive(call))
 }
 
 async function replace(run: Run, nodes: readonly SimulatedProcess[], isInPlace: boolean): Promise<void> {
@@ -212,11 +231,11 @@ const EPISODES: Readonly<Record<string, (run: Run) => Promise<void>>> = {
     await withFault(run, {}, async () => {
       run.sim.weather = { ...weather, breaks: 0.05 }
       const changes: Promise<unknown>[] = []
-      for (let change = 0; change < 20; change++) {
+      for (let change = 0; change < 50; change++) {
         const [{ cluster }] = run.pick(1)
         const isReady = cluster.localMember().tags.starting === undefined
         changes.push(cluster.setTags(isReady ? { starting: 'true' } : {}))
-        await run.sim.advance(run.random.below(1_000))
+        await run.sim.advance(run.random.below(400))
       }
       run.sim.weather = weather
       await run.sim.settled(
@@ -259,7 +278,10 @@ const EPISODES: Readonly<Record<string, (run: Run) => Promise<void>>> = {
       run.sim.heal()
     }
     // Both sides can save a key, so only the states in memory show which copy has won.
-    await withFault(run, { losers: minority, maySplit: true }, fault, ({ key }) => kindOf(key) === 'kept')
+    const cutOff = minority.map((node) => run.idOf(node))
+    const mustSurvive = ({ key, process }: ConfirmedCall) =>
+      kindOf(key) === 'kept' && !cutOff.includes(process)
+    await withFault(run, { losers: minority, maySplit: true }, fault, mustSurvive)
   },
 }
 
@@ -285,6 +307,7 @@ export async function runObjects(
   })
   run.sim = sim
   try {
+    await run.begin()
     await run.audit()
     const episodeAt = (index: number): string => EPISODE_NAMES[index % EPISODE_NAMES.length]
     const drawn = Array.from({ length: EPISODES_PER_RUN }, (_, i) =>

@@ -256,9 +256,9 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
     changes: [['this.#rows.length = rest', 'this.#rows.length = rest; this.#context.entries.takeChanges()']],
     trial: 'presence',
   },
-  'objects: a holder begins before its join': {
+  'objects: a holder begins before the others know of it': {
     source: 'src/objects/view-watch.ts',
-    changes: [["while (this.#cluster.state === 'alive' && !(await this.#hasJoined()));", '']],
+    changes: [['await announced', '']],
     trial: 'objects, deploy',
   },
   'objects: an owner opens a key before it has agreed': {

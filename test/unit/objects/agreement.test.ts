@@ -1,0 +1,218 @@
+/** The rule by itself, for orders of messages that a simulation rarely has. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { Agreement } from '../../../src/objects/agreement.ts'
+import { type Copy, MAX_MISSING_MS } from '../../../src/objects/conflicts.ts'
+import type { Answer, ListedCopy, RuleMessage } from '../../../src/objects/protocol.ts'
+import { hashOf, View } from '../../../src/objects/view.ts'
+
+const [SELF, B, C] = ['1 a', '2 b', '3 c']
+const viewOf = (...ids: string[]) => new View(ids, ids)
+const KEYS = Array.from({ length: 100 }, (_, i) => `key ${i}`)
+
+class Subject {
+  readonly own = new Map<string, Copy>()
+  readonly dropped: string[] = []
+  readonly decided: string[] = []
+  isSettled = true
+  round = 0
+  #sent: [string, RuleMessage][] = []
+  readonly agreement = new Agreement(SELF, {
+    send: (to, messages) => {
+      if (messages[0].type === 'question') this.round = messages[0].round
+      for (const message of messages) this.#sent.push([to, message])
+    },
+    copiesFor: () => [],
+    copyOf: (key) => this.own.get(key),
+    isSettled: () => this.isSettled,
+    drop: (keys) => void this.dropped.push(...keys),
+    onOverruled: () => undefined,
+    onDecided: (owner) => void this.decided.push(owner),
+  })
+
+  constructor(view: View) {
+    this.agreement.onView(view, true, 0)
+    this.takeSent()
+  }
+
+  get ownedKeys(): string[] {
+    return KEYS.filter((key) => this.agreement.owns(hashOf(key)))
+  }
+
+  takeSent(): string[] {
+    const sent = this.#sent.map(([to, { type }]) => `${type} to ${to}`)
+    this.#sent = []
+    return sent
+  }
+
+  answer(from: string, copies: ListedCopy[] = [], more: Partial<Answer> = {}): void {
+    const answer = { round: this.round, page: 0, pages: 1, isEstablished: true, missing: [], copies, ...more }
+    this.agreement.receive(from, { type: 'answer', ...answer }, 10_000)
+  }
+
+  ask(from: string, round: number, view = this.agreement.view): void {
+    this.agreement.receive(from, { type: 'question', round, view: view.digest }, 0)
+  }
+}
+
+test('agrees after the last page of each answer of its round, and invites those that hold its keys', () => {
+  const subject = new Subject(viewOf(SELF, B, C))
+  subject.answer(B, [], { round: subject.round - 1 })
+  subject.answer(C, [['key', 0, 3, false]], { pages: 2 })
+  subject.answer(B)
+  assert.deepEqual([subject.agreement.awaited, subject.ownedKeys], [[C], []])
+  assert.equal(subject.agreement.accepts(subject.round), false)
+  subject.answer(C, [], { page: 1, pages: 2 })
+  assert.deepEqual(subject.takeSent(), [`invite to ${C}`])
+  assert.equal(subject.agreement.holderOf('key'), C)
+  assert.deepEqual(
+    [0, -1].map((offset) => subject.agreement.accepts(subject.round + offset)),
+    [true, false],
+  )
+})
+
+test('owns only the keys that were its own in each view since it has agreed', () => {
+  const subject = new Subject(viewOf(SELF, B))
+  const { agreement } = subject
+  subject.answer(B)
+  const first = subject.ownedKeys
+  agreement.onView(viewOf(SELF, C), true, 0)
+  const both = subject.ownedKeys
+  assert.deepEqual(
+    both,
+    first.filter((key) => agreement.view.candidates.ownerOf(hashOf(key)) === SELF),
+  )
+  assert.ok(both.length > 0 && both.length < first.length)
+  agreement.onView(viewOf(SELF, B), true, 0)
+  assert.deepEqual(subject.ownedKeys, both)
+  agreement.onView(new View([SELF, B], [B]), true, 0)
+  subject.answer(B)
+  agreement.onView(viewOf(SELF, B), true, 0)
+  assert.deepEqual(subject.ownedKeys, [])
+})
+
+test('answers once it has the view of the question and is settled, and again after each change', () => {
+  const [small, large] = [viewOf(SELF, B), viewOf(SELF, B, C)]
+  const subject = new Subject(small)
+  const answers = () => subject.takeSent().filter((line) => line.startsWith('answer'))
+  subject.ask(B, 1, large)
+  assert.deepEqual(answers(), [])
+  subject.isSettled = false
+  subject.agreement.onView(large, true, 0)
+  assert.deepEqual(answers(), [])
+  subject.isSettled = true
+  for (const _ of [1, 2]) subject.agreement.advance(0)
+  assert.deepEqual(answers(), [`answer to ${B}`])
+  for (const view of [small, viewOf(SELF, B, C)]) subject.agreement.onView(view, true, 0)
+  assert.deepEqual(answers(), [`answer to ${B}`])
+})
+
+test('asks all holders again at a second answer', () => {
+  const subject = new Subject(viewOf(SELF, B, C))
+  for (const from of [B, C, B]) subject.answer(from)
+  assert.equal(subject.agreement.isAgreed, false)
+  assert.deepEqual(subject.takeSent(), [`question to ${B}`, `question to ${C}`])
+})
+
+test('is fenced from its own pause until all have answered again, and forgets its invitations', () => {
+  const subject = new Subject(viewOf(SELF, B))
+  const { agreement } = subject
+  subject.answer(B)
+  subject.ask(B, 7)
+  agreement.receive(B, { type: 'invite', round: 7 }, 0)
+  agreement.onPause(0)
+  assert.deepEqual([agreement.isFenced, agreement.invitationOf(B), subject.ownedKeys], [true, undefined, []])
+  subject.answer(B)
+  assert.equal(agreement.isFenced, false)
+})
+
+test('takes an invitation or a drop only for the question that it has last answered', () => {
+  const subject = new Subject(viewOf(SELF, B))
+  const { agreement } = subject
+  subject.ask(B, 2)
+  agreement.receive(B, { type: 'drop', round: 1, keys: ['old'] }, 0)
+  agreement.receive(B, { type: 'invite', round: 1 }, 0)
+  assert.deepEqual([subject.dropped, agreement.invitationOf(B)], [[], undefined])
+  agreement.receive(B, { type: 'invite', round: 2 }, 0)
+  agreement.onRefused(B, 1)
+  assert.deepEqual([subject.decided, agreement.invitationOf(B)], [[B], 2])
+  agreement.onRefused(B, 2)
+  assert.equal(agreement.invitationOf(B), undefined)
+  subject.ask(B, 3, viewOf(B))
+  agreement.receive(B, { type: 'invite', round: 3 }, 0)
+  assert.equal(agreement.invitationOf(B), undefined)
+})
+
+test('confirms a drop when its duplicates have closed', () => {
+  const subject = new Subject(viewOf(SELF, B))
+  subject.ask(B, 1)
+  subject.takeSent()
+  subject.isSettled = false
+  subject.agreement.receive(B, { type: 'drop', round: 1, keys: ['key'] }, 0)
+  assert.deepEqual([subject.dropped, subject.takeSent()], [['key'], []])
+  subject.isSettled = true
+  subject.agreement.advance(0)
+  assert.deepEqual(subject.takeSent(), [`dropped to ${B}`])
+})
+
+test('invites the winners only after all losers have closed', () => {
+  const subject = new Subject(viewOf(SELF, B, C))
+  const { agreement } = subject
+  subject.own.set('lost', { holder: SELF, since: 0, side: 3, isTrace: false })
+  subject.own.set('won', { holder: SELF, since: 9_900, side: 3, isTrace: false })
+  agreement.receive(B, { type: 'dropped', round: subject.round }, 0)
+  assert.deepEqual(agreement.awaited, [B, C])
+  subject.answer(B, [
+    ['lost', 100, 2, false],
+    ['of others', 100, 2, false],
+  ])
+  subject.answer(C, [
+    ['won', 9_000, 3, false],
+    ['of others', 9_000, 3, false],
+  ])
+  assert.deepEqual([subject.dropped, subject.takeSent()], [['lost'], [`drop to ${C}`]])
+  assert.deepEqual(
+    ['lost', 'won', 'of others'].map((key) => agreement.holderOf(key)),
+    [B, undefined, B],
+  )
+  agreement.receive(C, { type: 'dropped', round: subject.round - 1 }, 0)
+  assert.equal(agreement.isAgreed, false)
+  agreement.receive(C, { type: 'dropped', round: subject.round }, 0)
+  assert.deepEqual(subject.takeSent(), [`invite to ${B}`, `invite to ${C}`])
+})
+
+test('needs a holder that has agreed before while a member is unreachable, and asks for one at each tick', () => {
+  const subject = new Subject(viewOf())
+  subject.agreement.onView(viewOf(SELF, B), false, 0)
+  subject.answer(B, [], { isEstablished: false })
+  assert.equal(subject.agreement.isAgreed, false)
+  subject.agreement.onTick(0)
+  subject.answer(B)
+  assert.equal(subject.agreement.isAgreed, true)
+  subject.agreement.onView(viewOf(SELF), false, 0)
+  assert.equal(subject.agreement.isAgreed, true)
+})
+
+test('remembers a missing holder until it has returned, or for a day from its failure', () => {
+  const subject = new Subject(viewOf(SELF, B))
+  const { agreement } = subject
+  subject.answer(B, [], {
+    missing: [
+      [C, 0],
+      ['4 d', 4_000],
+      [SELF, 0],
+    ],
+  })
+  assert.deepEqual(agreement.missing.list(10_000), [
+    [C, 0],
+    ['4 d', 4_000],
+  ])
+  agreement.onView(viewOf(SELF, C), true, 0)
+  assert.equal(agreement.missing.has(C), true)
+  subject.answer(C)
+  subject.decided.length = 0
+  agreement.onTick(6_000 + MAX_MISSING_MS - 1)
+  assert.deepEqual([agreement.missing.has(C), agreement.missing.isEmpty, subject.decided], [false, false, []])
+  for (const _ of [1, 2]) agreement.onTick(6_000 + MAX_MISSING_MS)
+  assert.deepEqual([agreement.missing.isEmpty, subject.decided], [true, [SELF]])
+})
