@@ -103,3 +103,16 @@ test('a query reaches a newcomer that its sender does not list yet', () => {
   const receivers = world.transitions.filter(({ kind, name }) => kind === 'query' && name === 'late')
   assert.deepEqual(receivers.map(({ observer }) => observer).sort(), ['n1', 'n2', 'n3', 'n4', 'n5'])
 })
+
+for (const [senders, count] of [
+  [1, 500],
+  [4, 200],
+])
+  test(`${count} queries at once from each of ${senders} member(s) get all responses`, () => {
+    const world = answering(7, 4, 0)
+    const queries = world.nodes
+      .slice(0, senders)
+      .flatMap((node) => Array.from({ length: count }, () => node.queries.ask({ name: 'q', timeout: 6_000 })))
+    world.run(7_000)
+    assert.equal(queries.filter(({ answers }) => answers.length === 4).length, senders * count)
+  })
