@@ -5,6 +5,7 @@
 import { Packr } from 'msgpackr'
 import { InvalidArgument } from '../errors/errors.ts'
 import { MessageTooLarge } from '../errors/links.ts'
+import { messageOf } from '../util/error-text.ts'
 import { assertWithinLimits, MAX_LEVELS, PlainDecoder } from '../wire/msgpack/plain-decoder.ts'
 import { correct, isExactKey, substitute } from './corrections.ts'
 import { ID_BYTES, isOperation, isRecord, isWireMessage, type WireMessage } from './protocol.ts'
@@ -37,7 +38,7 @@ export function encode(id: string, message: WireMessage, text = ''): Buffer {
   const textAt = ID_BYTES + packed.length
   const length = textAt + Buffer.byteLength(text)
   if (length > MAX_MESSAGE_BYTES) throw new MessageTooLarge('publish', length, MAX_MESSAGE_BYTES)
-  assertWithinLimits(packed)
+  assertDecodable(packed)
   const target = length <= scratch.length ? scratch : Buffer.allocUnsafeSlow(length)
   if (length <= MAX_SCRATCH_BYTES) scratch = target
   target.write(id, 'latin1')
@@ -128,5 +129,13 @@ function parseJson(value: Record<string, unknown>, depth: number, tally: Tally):
     if (!isRecord(inner) || Buffer.isBuffer(inner)) continue
     if (depth + 1 < MAX_LEVELS) parseJson(inner, depth + 1, tally)
     else value[name] = JSON.parse(counted(String(inner[0]), tally))
+  }
+}
+
+function assertDecodable(packed: Uint8Array): void {
+  try {
+    assertWithinLimits(packed)
+  } catch (error) {
+    throw new InvalidArgument(messageOf(error))
   }
 }

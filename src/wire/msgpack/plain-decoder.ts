@@ -4,7 +4,6 @@
  * is scanned first. It must be complete and within the limits, and may have no extension but the timestamp.
  */
 import { type Options, Unpackr } from 'msgpackr'
-import { InvalidArgument } from '../../errors/errors.ts'
 import { EMPTY } from '../../util/bytes.ts'
 import { Malformed, Scanner, TOO_DEEP } from './scanner.ts'
 
@@ -33,7 +32,7 @@ class PlainScanner extends Scanner {
       this.reset(bytes).skip(MAX_LEVELS + 1)
       return this.at
     } catch (error) {
-      throw error === TOO_DEEP ? new InvalidArgument(TOO_MANY_LEVELS) : error
+      throw error === TOO_DEEP ? new RangeError(TOO_MANY_LEVELS) : error
     } finally {
       // The scanner would keep a large payload in memory.
       this.reset(EMPTY)
@@ -51,14 +50,14 @@ class PlainScanner extends Scanner {
     const isArrayOrMap = (tag >= 0x80 && tag <= 0x9f) || (tag >= 0xdc && tag <= 0xdf)
     const isBinary = tag >= 0xc4 && tag <= 0xc6
     this.#decodedBytes += isArrayOrMap || isBinary || isExtension ? OBJECT_BYTES : PRIMITIVE_BYTES
-    if (this.#decodedBytes > MAX_DECODED_BYTES) throw new InvalidArgument(TOO_MANY_VALUES)
+    if (this.#decodedBytes > MAX_DECODED_BYTES) throw new RangeError(TOO_MANY_VALUES)
     return super.skipOne()
   }
 }
 
 const scanner = new PlainScanner()
 
-/** For a sender: throws InvalidArgument if the receivers would refuse the value that it has encoded. */
+/** For a sender: throws a RangeError if the receivers would refuse the value that it has encoded. */
 export function assertWithinLimits(packed: Uint8Array): void {
   // Each level takes at least one byte.
   if (packed.length > MAX_LEVELS) scanner.lengthOfFirst(packed)
