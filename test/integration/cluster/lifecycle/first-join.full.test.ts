@@ -55,9 +55,10 @@ test('so does one of a member that has only a snapshot, or only rejoin.seeds', a
   }
 })
 
-test('a member starts although the only seed of rejoin.seeds has its name', async (t) => {
+test('with only rejoin.seeds, a taken name is left to the vote', async (t) => {
   const seeds = [addressOf(await member(t))]
-  assert.equal((await member(t, { rejoin: { seeds } })).localMember().name, 'seed')
+  await member(t, { nodeName: 'web', seeds })
+  await assert.doesNotReject(member(t, { nodeName: 'web', rejoin: { seeds } }))
 })
 
 test('requestOwner() right after create() calls the owners that the others compute', async (t) => {
