@@ -4,7 +4,7 @@ import { pathToFileURL } from 'node:url'
 import { startBroker } from '../../test/support/processes/brokers.ts'
 import { Calls, kill, killAtExit } from '../../test/support/processes/child-process.ts'
 import { cpuOf } from '../../test/support/processes/process-cost.ts'
-import { PREVIOUS_RELEASE, releasedFolder } from '../../test/support/released.ts'
+import { releasedFolder } from '../../test/support/released.ts'
 import { createCertificate } from '../../test/support/servers/certificates.ts'
 import type { Entrant } from '../schedule.ts'
 import type { JobFunctions } from './program.ts'
@@ -36,7 +36,7 @@ const cpuOfAll = (children: readonly ChildProcess[]) =>
 
 /** The URL of a file in `lib/` of the previous release. */
 export const previousLibrary = (file: string): string =>
-  pathToFileURL(`${process.env.BASELINE ?? releasedFolder(PREVIOUS_RELEASE)}/lib/${file}`).href
+  pathToFileURL(`${process.env.BASELINE ?? releasedFolder()}/lib/${file}`).href
 
 function forkPrograms(system: SystemName, count: number): ChildProcess[] {
   const env = { ...process.env }

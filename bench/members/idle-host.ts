@@ -10,7 +10,7 @@ import { MessagingProcess } from '../../test/support/processes/messaging-process
 import { run } from '../../test/support/processes/namespaces.ts'
 import { runInOwnNetwork } from '../../test/support/processes/own-network.ts'
 import { cpuOf } from '../../test/support/processes/process-cost.ts'
-import { PREVIOUS_RELEASE, releasedLibrary } from '../../test/support/released.ts'
+import { releasedLibrary } from '../../test/support/released.ts'
 
 /** Members with the same options. All groups but that of Serf agents form one cluster. */
 export interface Group {
@@ -56,7 +56,7 @@ async function startAgents(count: number): Promise<number[]> {
 
 /** The first member of the host adds itself to `seeds`. */
 async function startMembers(group: Group, prefix: string, seeds: string[]): Promise<number[]> {
-  const library = group.program === 'previous' ? releasedLibrary(PREVIOUS_RELEASE) : BUNDLE
+  const library = group.program === 'previous' ? releasedLibrary() : BUNDLE
   const bind = `${group.hasFixedAddress ? HOST_IP : '0.0.0.0'}:0`
   const names = Array.from({ length: group.count }, (_, i) => `${prefix}-${i}`)
   const members = names.map(() => new MessagingProcess(library))

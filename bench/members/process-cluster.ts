@@ -7,7 +7,7 @@ import type { Readable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { SerfAgentProcess } from '../../test/support/measured/serf-agent-process.ts'
 import { SerfLibraryProcess } from '../../test/support/measured/serf-library-process.ts'
-import { PREVIOUS_RELEASE, releasedLibrary } from '../../test/support/released.ts'
+import { releasedLibrary } from '../../test/support/released.ts'
 import { FolkmootProcess } from './folkmoot-process.ts'
 
 /** One process of the cluster. */
@@ -52,7 +52,7 @@ export function starterOf(kind: MemberKind): StartMember<AskingMember> {
     return (number) => SerfAgentProcess.start(`m${number}`, 'prints its events', ip(number))
   if (kind === 'Serf library')
     return (number) => SerfLibraryProcess.start(`m${number}`, ip(number), 'prints its events')
-  const library = kind === 'previous' ? new URL(releasedLibrary(PREVIOUS_RELEASE)) : undefined
+  const library = kind === 'previous' ? new URL(releasedLibrary()) : undefined
   return async (number) => {
     const member = await FolkmootProcess.start(`m${number}`, { bind: `${ip(number)}:7946` }, library)
     await member.printEvents()

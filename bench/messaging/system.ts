@@ -6,7 +6,7 @@ import { HOST, isBroker, startBroker } from '../../test/support/processes/broker
 import { Calls, kill, killAtExit } from '../../test/support/processes/child-process.ts'
 import { inNamespace, type Machine } from '../../test/support/processes/namespaces.ts'
 import { cpuOf } from '../../test/support/processes/process-cost.ts'
-import { PREVIOUS_RELEASE, releasedFolder } from '../../test/support/released.ts'
+import { releasedFolder } from '../../test/support/released.ts'
 import { isRelease, type SystemName } from './clients/all.ts'
 import type { Address } from './clients/client.ts'
 import type { BenchFunctions, Content } from './program.ts'
@@ -15,7 +15,7 @@ export const LOOPBACK: Machine = { namespace: '', ip: HOST }
 
 /** The URL of the previous release, or of the built checkout that `BASELINE` names. */
 export function previousLibrary(): string {
-  return pathToFileURL(`${process.env.BASELINE ?? releasedFolder(PREVIOUS_RELEASE)}/lib/index.js`).href
+  return pathToFileURL(`${process.env.BASELINE ?? releasedFolder()}/lib/index.js`).href
 }
 
 export interface AddedProcess {

@@ -3,7 +3,7 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { isBroker, startBroker } from '../../test/support/processes/brokers.ts'
 import { Calls, kill, killAtExit } from '../../test/support/processes/child-process.ts'
 import { memoryOf } from '../../test/support/processes/process-cost.ts'
-import { PREVIOUS_RELEASE, releasedLibrary } from '../../test/support/released.ts'
+import { releasedLibrary } from '../../test/support/released.ts'
 import { PostgresServer } from '../../test/support/servers/postgres-server.ts'
 import type { SystemName } from './clients.ts'
 import { type HandlerName, needsPostgres } from './handlers.ts'
@@ -24,7 +24,7 @@ export async function withPair<Value>(
   use: (pair: Pair) => Promise<Value>,
 ): Promise<Value> {
   const env = { ...process.env }
-  if (system === 'previous') env.FOLKMOOT_LIBRARY = releasedLibrary(PREVIOUS_RELEASE)
+  if (system === 'previous') env.FOLKMOOT_LIBRARY = releasedLibrary()
   const start = () => fork(new URL('./program.js', import.meta.url), { env, serialization: 'advanced' })
   const children: ChildProcess[] = [start(), start()]
   children.forEach(killAtExit)

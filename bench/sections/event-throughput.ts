@@ -1,6 +1,6 @@
 /** The rate and latency of user events in a small cluster. */
 import { BUNDLE } from '../../test/support/processes/member-host.ts'
-import { PREVIOUS_RELEASE, releasedLibrary } from '../../test/support/released.ts'
+import { releasedLibrary } from '../../test/support/released.ts'
 import type { Context, SectionResult } from '../../test/support/report/report.ts'
 import { eventStreams } from '../members/event-throughput.ts'
 import { entrantsOf, Schedule } from '../schedule.ts'
@@ -11,7 +11,7 @@ const QUICK = { ...FULL, processes: 3, durationMs: 1_000 }
 export async function run({ size, log, withRelease, twice }: Context): Promise<SectionResult> {
   const scope = size === 'quick' ? QUICK : FULL
   const builds = [{ name: 'Folkmoot', library: BUNDLE }]
-  if (withRelease) builds.push({ name: 'previous', library: releasedLibrary(PREVIOUS_RELEASE) })
+  if (withRelease) builds.push({ name: 'previous', library: releasedLibrary() })
   const schedule = new Schedule(entrantsOf(builds, twice, ({ name }) => name))
   const measured = await schedule.run(1, ({ system: { library }, label }) => {
     log(`${scope.processes} processes of ${label}`)

@@ -3,7 +3,7 @@
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { ClusterOptions } from '../../src/options/options.ts'
-import { PREVIOUS_RELEASE, releasedFolder } from '../../test/support/released.ts'
+import { releasedFolder } from '../../test/support/released.ts'
 import type { Context, SectionResult } from '../../test/support/report/report.ts'
 import { type SimulatedNode, World } from '../../test/support/simulated/simulator.ts'
 
@@ -100,7 +100,7 @@ function measure(Simulated: typeof World, trial: Trial, seeds: number) {
 
 export async function run({ size, tries, rows: chosen, log }: Context): Promise<SectionResult> {
   const seeds = tries ?? SEEDS[size]
-  const module = join(releasedFolder(PREVIOUS_RELEASE), 'dist', 'src', 'simulator', 'world.js')
+  const module = join(releasedFolder(), 'dist', 'src', 'simulator', 'world.js')
   const released: { World: typeof World } = await import(pathToFileURL(module).href)
   const rows = Object.entries(TRIALS)
     .filter(([fault]) => chosen?.some((start) => fault.startsWith(start)) ?? true)

@@ -1,7 +1,7 @@
 /** How soon all of 30 processes have an event, a tag change or a query, and detect a crash. */
 
 import { hasSerfLibrary } from '../../test/support/measured/serf-library-process.ts'
-import { PREVIOUS_RELEASE, releasedFolder } from '../../test/support/released.ts'
+import { releasedFolder } from '../../test/support/released.ts'
 import { serfVersion } from '../../test/support/report/machine.ts'
 import type { Context, Plot, SectionResult } from '../../test/support/report/report.ts'
 import { quantile, spreadOf } from '../../test/support/report/statistics.ts'
@@ -116,7 +116,7 @@ export async function run(context: Context): Promise<SectionResult> {
   const measured: Tries[] = []
   for (const [system, order] of ordersOf(context)) {
     // Its build needs the registry, which the cluster's namespace cannot reach.
-    if (order.kind === 'previous') releasedFolder(PREVIOUS_RELEASE)
+    if (order.kind === 'previous') releasedFolder()
     context.log(`${members} processes, ${system}: ${order.operations.join(', ')}`)
     const times = await measurePropagation(order)
     measured.push(...order.operations.map((operation) => ({ system, operation, times: times[operation] })))

@@ -17,7 +17,7 @@ const skip = withoutReleased || (!hasFirewall() && !IS_CI && 'needs root and nft
 
 test(`forms and heals a cluster of ${MEMBERS} members with ${PREVIOUS_RELEASE}`, { skip }, async (t) => {
   // Its build needs the registry, which the namespace of the cluster cannot reach.
-  releasedFolder(PREVIOUS_RELEASE)
+  releasedFolder()
   const { measurements } = await runTrial({
     system: 'upgrade',
     members: MEMBERS,

@@ -63,7 +63,7 @@ describe('real processes', { concurrency: 2 }, () => {
     skip: withoutReleased,
   }, async (t) => {
     const shared = { nodeName: 'script', share: folderOf(t, 'share-') }
-    const library = releasedLibrary(PREVIOUS_RELEASE)
+    const library = releasedLibrary()
     const [worker, , script] = await start(t, { nodeName: 'worker', library }, shared, shared)
     await worker.call('consume', 'jobs', 20)
     await script.call('publish', 'jobs', 6_000, 200)

@@ -20,7 +20,7 @@ for (const [name, options] of Object.entries(ENCRYPTIONS)) {
     // More topics than one window holds, so that their list takes several round trips.
     for (let i = 0; i < 20_000; i++) own.subscribe(`room ${i}`, () => undefined)
     own.subscribe('echo', ({ payload }) => payload)
-    const old = new MessagingProcess(releasedLibrary(PREVIOUS_RELEASE))
+    const old = new MessagingProcess(releasedLibrary())
     t.after(() => old.kill())
     await old.start({ nodeName: 'old', ...LOAD_TOLERANT, ...options }, addressOf(own))
     await own.waitFor({}, 2)

@@ -29,7 +29,7 @@ function* eventViolations(receiver: string, logs: ReadonlyMap<string, EventLog>)
 test(`an upgrade from ${PREVIOUS_RELEASE} and a rollback lose nothing silently, and repeat nothing`, {
   skip: withoutReleased,
 }, async (t) => {
-  const previous = releasedLibrary(PREVIOUS_RELEASE)
+  const previous = releasedLibrary()
   const recording = new Recording(t)
   const logs = new Map<string, EventLog>()
   const jobLogs: JobLog[] = []

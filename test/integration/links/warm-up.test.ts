@@ -39,7 +39,7 @@ test(`moves its link to a member of ${PREVIOUS_RELEASE}, which notices nothing`,
   skip: withoutReleased,
 }, async (t) => {
   const own = await tolerantMember(t, { nodeName: 'new', ...KEYS })
-  const old = new MessagingProcess(releasedLibrary(PREVIOUS_RELEASE))
+  const old = new MessagingProcess(releasedLibrary())
   t.after(() => old.kill())
   await old.start({ nodeName: 'old', ...LOAD_TOLERANT, ...KEYS }, addressOf(own))
   await own.waitFor({ ready: true }, 2)

@@ -14,7 +14,7 @@ test(`opens and moves objects beside a member of ${PREVIOUS_RELEASE}`, {
   skip: withoutReleased,
 }, async (t) => {
   const library: { Cluster: typeof Cluster } = await import(
-    pathToFileURL(join(releasedFolder(PREVIOUS_RELEASE), 'lib', 'index.js')).href
+    pathToFileURL(join(releasedFolder(), 'lib', 'index.js')).href
   )
   const common = { bind: '127.0.0.1:0', threads: 'none', leavePropagateDelay: 10 } as const
   const old = await library.Cluster.create({ ...LOAD_TOLERANT, ...common, nodeName: 'old' })

@@ -1,4 +1,4 @@
-/** Socket.IO servers in the process of the test, with this adapter, that of a release, or the Redis adapter. */
+/** Socket.IO servers in the process of the test, with this adapter, that of the previous release, or the Redis adapter. */
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -15,7 +15,7 @@ import { addressOf, LOAD_TOLERANT } from '../../support/local.ts'
 import { brokerVersion, HOST, startBroker } from '../../support/processes/brokers.ts'
 import { kill } from '../../support/processes/child-process.ts'
 import type { Scope } from '../../support/processes/namespaces.ts'
-import { type Release, releasedFolder } from '../../support/released.ts'
+import { type PREVIOUS_RELEASE, releasedFolder } from '../../support/released.ts'
 import { IS_CI } from '../../support/scale.ts'
 
 export const TIMEOUT_MS = 40_000
@@ -23,13 +23,13 @@ export const TIMEOUT_MS = 40_000
 export const withoutRedis: string | false =
   brokerVersion('Redis') === undefined && !IS_CI && 'no redis-server: its tests were SKIPPED'
 
-export type Version = 'current' | Release
+export type Version = 'current' | typeof PREVIOUS_RELEASE
 
 async function libraryOf(
   version: Version,
 ): Promise<{ Cluster: typeof current.Cluster; createAdapter: typeof createAdapter }> {
   if (version === 'current') return { Cluster: current.Cluster, createAdapter }
-  const load = (file: string) => import(pathToFileURL(join(releasedFolder(version), 'lib', file)).href)
+  const load = (file: string) => import(pathToFileURL(join(releasedFolder(), 'lib', file)).href)
   return { ...(await load('index.js')), ...(await load('socket.io.js')) }
 }
 

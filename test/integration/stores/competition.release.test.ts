@@ -33,7 +33,7 @@ function assertOrdered(history: readonly Moment[], name: string): number {
 describe(`${PREVIOUS_RELEASE} and this build`, { skip: withoutReleased, concurrency: 3 }, () => {
   for (const kind of STORE_KINDS)
     test(`lead one at a time in ${kind}`, { skip: withoutStore(kind) }, async (t) => {
-      const library = pathToFileURL(join(releasedFolder(PREVIOUS_RELEASE), 'lib')).href
+      const library = pathToFileURL(join(releasedFolder(), 'lib')).href
       const { url, rotate, restart } = await startGuarded(t, kind)
       const folder = folderOf(t)
       const [secretFile, historyFile] = [join(folder, 'secret'), join(folder, 'history')]

@@ -46,7 +46,7 @@ export function testSample(histories: Readonly<Record<string, number>>, ...damag
 
 /** Returns the folder of a copy. Unlike the source, a release never changes, so the quotes stay valid. */
 function damagedRelease({ methods, result = '' }: Damage): string {
-  const [released, copy] = [releasedFolder(PREVIOUS_RELEASE), temporaryFolder('damaged-')]
+  const [released, copy] = [releasedFolder(), temporaryFolder('damaged-')]
   for (const path of ['package.json', 'lib'])
     cpSync(join(released, path), join(copy, path), { recursive: true })
   symlinkSync(join(released, 'node_modules'), join(copy, 'node_modules'), 'junction')

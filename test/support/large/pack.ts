@@ -16,7 +16,7 @@ import { createInterface } from 'node:readline'
 import type { Readable, Writable } from 'node:stream'
 import { goProgram } from '../measured/serf-library-process.ts'
 import { kill, killAtExit } from '../processes/child-process.ts'
-import { PREVIOUS_RELEASE, releasedLibrary } from '../released.ts'
+import { releasedLibrary } from '../released.ts'
 import type { Identity } from './identities.ts'
 
 /** `previous` is the previous release of Folkmoot. */
@@ -69,7 +69,7 @@ export class Pack {
       env: {
         ...process.env,
         PACK_IS_CUTTABLE: String(cutter === 'transport'),
-        ...(kind === 'previous' && { FOLKMOOT_LIBRARY: releasedLibrary(PREVIOUS_RELEASE) }),
+        ...(kind === 'previous' && { FOLKMOOT_LIBRARY: releasedLibrary() }),
       },
       stdio: ['pipe', 'pipe', 'inherit'],
     })

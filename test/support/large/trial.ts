@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf } from '../../../src/util/error-text.ts'
 import { hasSerfLibrary } from '../measured/serf-library-process.ts'
 import { hasOwnNetwork, runInOwnNetwork, trafficSoFar } from '../processes/own-network.ts'
-import { PREVIOUS_RELEASE, releasedFolder } from '../released.ts'
+import { releasedFolder } from '../released.ts'
 import type { Context } from '../report/report.ts'
 import { packSizes, SINGLE_PROCESSES } from './capacity.ts'
 import { hasFirewall } from './firewall.ts'
@@ -106,7 +106,7 @@ export function chooseSystems({ systems, withRelease }: Context, defaults: reado
   const names = [...new Set([...(systems ?? defaults), ...(withRelease ? ['previous'] : [])])]
   const chosen = names.filter(isSystem).filter((system) => hasSerfLibrary || !has(system, 'Serf'))
   // Its build needs the registry, which a trial's namespace cannot reach.
-  if (chosen.some((system) => has(system, 'previous'))) releasedFolder(PREVIOUS_RELEASE)
+  if (chosen.some((system) => has(system, 'previous'))) releasedFolder()
   return chosen
 }
 

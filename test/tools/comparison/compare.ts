@@ -48,7 +48,7 @@ export async function compare(row: Row, options: CompareOptions): Promise<Judged
   const { seed, folder, histories = row.histories, isStrict, log } = options
   const builds: Build[] = [
     { isBaseline: false, folder },
-    { isBaseline: true, folder: releasedFolder(PREVIOUS_RELEASE) },
+    { isBaseline: true, folder: releasedFolder() },
   ]
   const played: (readonly Figures[])[] = []
   const judge = (): Judged[] =>

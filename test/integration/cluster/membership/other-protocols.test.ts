@@ -115,7 +115,7 @@ describe('a member with keys and without the label of a newcomer', { concurrency
   for (const library of ['this build', PREVIOUS_RELEASE] as const)
     test(`logs only the label, in ${library}`, { skip: withoutReleased }, async (t) => {
       const release: { Cluster: typeof Cluster } = await import(
-        library === 'this build' ? 'folkmoot' : releasedLibrary(library)
+        library === 'this build' ? 'folkmoot' : releasedLibrary()
       )
       const { warnings, logger } = keptWarnings()
       const seed = await release.Cluster.create({

@@ -6,7 +6,7 @@ import { describe, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { eventually } from '../../../support/eventually.ts'
 import { addressOf } from '../../../support/local.ts'
-import { PREVIOUS_RELEASE, releasedFolder, withoutReleased } from '../../../support/released.ts'
+import { releasedFolder, withoutReleased } from '../../../support/released.ts'
 import { IS_RELEASE } from '../../../support/scale.ts'
 import { startLocal } from '../../workers/share/local-members.ts'
 import { http, type Instance, rollingRestart, skip } from './instances.ts'
@@ -19,7 +19,7 @@ const code = recipe('fastify.mjs')
 
 /** The example of the previous release, on the library of that release. */
 function previousCode(): string {
-  const folder = releasedFolder(PREVIOUS_RELEASE)
+  const folder = releasedFolder()
   const read = (path: string) => readFileSync(join(folder, path), 'utf8')
   const { exports } = JSON.parse(read('package.json'))
   const [text] = /^\/\/ fastify\.mjs$.*?(?=^```)/ms.exec(read('docs/guide/production.md')) ?? assert.fail()

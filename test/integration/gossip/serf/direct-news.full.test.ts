@@ -9,7 +9,7 @@ import { freshIp } from '../../../support/networks/addresses.ts'
 import { memberEvents, REPEATING } from '../../../support/processes/pool.ts'
 import { SerfAgent, withoutSerf } from '../../../support/processes/serf-agent.ts'
 import { type Scope, SharingProcess, shareFolder } from '../../../support/processes/sharing-process.ts'
-import { PREVIOUS_RELEASE, releasedLibrary, withoutReleased } from '../../../support/released.ts'
+import { releasedLibrary, withoutReleased } from '../../../support/released.ts'
 
 const BYSTANDERS = 35
 const KEY = Buffer.alloc(32, 'k').toString('base64')
@@ -73,7 +73,7 @@ async function allSee(observers: readonly Observer[], name: string, expected: st
 }
 
 async function startReleased(t: Scope, options: ClusterOptions): Promise<Cluster> {
-  const released: { Cluster: typeof Cluster } = await import(releasedLibrary(PREVIOUS_RELEASE))
+  const released: { Cluster: typeof Cluster } = await import(releasedLibrary())
   const cluster = await released.Cluster.create({ ...options, threads: 'none' })
   t.after(() => cluster.shutdown())
   return cluster

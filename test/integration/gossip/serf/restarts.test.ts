@@ -15,7 +15,7 @@ const OPTIONS = { ...LOAD_TOLERANT, ...REPEATING, threads: 'none', restartGrace:
 test(`reports an upgrade and a restart with unchanged tags, beside an agent and a member of ${PREVIOUS_RELEASE}`, {
   skip: withoutSerf || withoutReleased,
 }, async (t) => {
-  const released = { entry: join(releasedFolder(PREVIOUS_RELEASE), 'lib', 'index.js') }
+  const released = { entry: join(releasedFolder(), 'lib', 'index.js') }
   const agent = await SerfAgent.start(t, { name: 'agent' })
   const common = { ...OPTIONS, seeds: [agent.address] }
   const web = { ...common, nodeName: 'web', bind: `${freshIp()}:7946` }
