@@ -12,6 +12,7 @@ import type { Keeper } from '../links/sending/request.ts'
 import type { SendOptions } from '../links/sending/sender.ts'
 import type { Reply, ReplyStream, Subscriber } from '../links/types.ts'
 import { assertKnownOptions } from '../options/validation.ts'
+import { untilAborted } from '../util/abort-signals.ts'
 import { backoffDelay, withJitter } from '../util/backoff.ts'
 import { deferred } from '../util/deferred.ts'
 import { RETRY_MS, readRefusal, type Topics } from './protocol.ts'
@@ -76,12 +77,20 @@ interface Setback {
   readonly holder?: string
 }
 
+interface Pause {
+  readonly endsAt: number
+  /** Also resolves at the shutdown. */
+  readonly ended: Promise<void>
+}
+
 export class Caller {
   readonly #cluster: Cluster
   readonly #hooks: ObjectHooks
   readonly #topics: Topics
   readonly #watch: ViewWatch
   readonly #redirects = new Map<string, Subscriber>()
+  /** By key. Calls that pause together are repeated in their order. */
+  readonly #pauses = new Map<string, Pause>()
   #repeatedBytes = 0
 
   constructor(cluster: Cluster, topics: Topics, watch: ViewWatch) {
@@ -176,14 +185,27 @@ export class Caller {
     // Two redirects in a row could form a loop.
     call.wasRedirected = holder !== undefined && !call.wasRedirected
     if (!call.wasRedirected && !isFinal) {
-      const pauseMs = withJitter(backoffDelay(call.pauses++, RETRY_MS.min, RETRY_MS.max), Math.random())
+      const { endsAt, ended } = this.#pauses.get(call.subject) ?? this.#beginPause(call)
+      call.pauses += 1
       // An attempt in the last moment would time out, and leave the caller in doubt whether it has run.
-      if (2 * pauseMs >= call.remainingMs) throw new RequestFailed(error, reason, false, detail)
-      await this.#hooks.sleep(pauseMs, signal)
+      if (2 * (endsAt - performance.now()) >= call.remainingMs)
+        throw new RequestFailed(error, reason, false, detail)
+      await untilAborted(ended, signal)
     }
     const { remainingMs } = call
     if (isFinal || remainingMs <= 0) throw new RequestFailed(error, reason, false, detail)
     return remainingMs
+  }
+
+  #beginPause({ subject: key, pauses }: Call): Pause {
+    const milliseconds = withJitter(backoffDelay(pauses, RETRY_MS.min, RETRY_MS.max), Math.random())
+    const end = (): void => void this.#pauses.delete(key)
+    const pause = {
+      endsAt: performance.now() + milliseconds,
+      ended: this.#hooks.sleep(milliseconds).then(end, end),
+    }
+    this.#pauses.set(key, pause)
+    return pause
   }
 
   /** Undefined if the request must not be repeated. */

@@ -107,6 +107,19 @@ for (const concurrency of [undefined, 3])
     assert.equal(Math.max(...peaks), concurrency ?? 1)
   })
 
+test('keeps the order of calls that are repeated together, as at the start', async (t) => {
+  const scene = await Scene.start(t, 2, () => IN_MEMORY)
+  const [c] = await scene.sim.start(1)
+  const counts = await scene.callAll(
+    c,
+    keysOf(40).map((_, i) => `key ${i % 2}`),
+  )
+  assert.deepEqual(
+    counts,
+    counts.map((_, i) => 1 + Math.floor(i / 2)),
+  )
+})
+
 test('responds with the result as it was at the end of its call', async (t) => {
   const scene = await Scene.start<Counter & { bytes: Uint8Array }>(t, 1, () => ({
     open: ({ key }) => ({ key, count: 0, bytes: Uint8Array.of(48) }),
