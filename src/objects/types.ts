@@ -41,7 +41,8 @@ export interface ObjectsOptions<Value = unknown, State = unknown> extends Caller
   close?: ((object: Value, reason: CloseReason) => unknown) | undefined
   /**
    * Runs after `close`, except for a duplicate. Its result stays in memory, moves with the key, and is the
-   * `state` of the next `open`. It must be a `Sendable`, or undefined to forget the key.
+   * `state` of the next `open`. It must be a `Sendable`, or undefined to forget the key. It is kept as
+   * bytes or JSON, so a Date returns as a string, and an instance of a class as a plain object.
    */
   keep?: ((object: Value) => State | undefined | PromiseLike<State | undefined>) | undefined
   /**
