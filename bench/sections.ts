@@ -187,6 +187,12 @@ export const SECTIONS: readonly Section[] = [
     load: () => import('./sections/presence.ts'),
   },
   {
+    name: 'objects',
+    about: 'calls and moves of up to a million objects',
+    minutes: 1,
+    load: () => import('./sections/objects.ts'),
+  },
+  {
     name: 'simulated',
     about: 'failures and restarts among up to 10,000; takes 6 GB',
     minutes: 20,
