@@ -1,7 +1,7 @@
 /** The recipes with the application of `application.ts`. `test/package/two-hosts` has those that need a build. */
 import { describe, test } from 'node:test'
 import { withoutNamespaces as skip } from '../../../support/networks/virtual-network.ts'
-import { PRODUCTION_ACCESS, recipe, start } from '../examples/programs.ts'
+import { FOLKMOOT_KEY, PRODUCTION_ACCESS, recipe, start } from '../examples/programs.ts'
 import { textOf } from '../pages.ts'
 import { WEBSOCKET_PATHS, withApplication } from './application.ts'
 import { Deploy, ENV, SEEDS, SERVICE_URL } from './deploy.ts'
@@ -26,7 +26,7 @@ describe('a deploy fails no call, and closes the pool after the jobs', { skip, c
   for (const [name, text, hook, path] of PROGRAMS)
     test(`with ${name}`, async (t) => {
       const isLocal = hook === 'nest'
-      const deploy = await Deploy.create(t, isLocal ? {} : PRODUCTION_ACCESS)
+      const deploy = await Deploy.create(t, isLocal ? { encryptionKeys: [FOLKMOOT_KEY] } : PRODUCTION_ACCESS)
       const code = SLOW_RESPONSES + withApplication(text, hook)
       await deploy.assertStartsAndStops(
         () => start(t, code, { args: ['web', SEEDS], env: ENV, namespace: deploy.namespace }),
