@@ -1,10 +1,10 @@
 /**
- * The rule for a queue that stands still. It ends the deadlocks of handlers that wait in `publish()` for
+ * The rule for a stalled queue. It ends the deadlocks of handlers that wait in `publish()` for
  * each other, directly or through a lock.
  *
  * No process can tell such a cycle from a subscriber that pauses, so both are treated alike. After
- * `STILL_TICKS` without progress there is a warning. If handlers of this process are held up too, the limit
- * of the queue doubles, and again after each further `STILL_TICKS`. The usual limit returns when
+ * `LONG_STALL_TICKS` without progress there is a warning. If handlers of this process are held up too, the limit
+ * of the queue doubles, and again after each further `LONG_STALL_TICKS`. The usual limit returns when
  * publishers wait for a queue that moves.
  */
 import { HIGH_WATER_BYTES } from './connection/outbox.ts'
@@ -15,7 +15,7 @@ import { STUCK_TICKS } from './receiving/stuck-topics.ts'
 import type { Sender } from './sending/sender.ts'
 
 /** 4 s: longer than most pauses of a subscriber, and shorter than the default timeout of a request. */
-const STILL_TICKS = 8
+export const LONG_STALL_TICKS = 8
 
 export class ExtraRoom {
   readonly #environment: LinkEnvironment
@@ -33,12 +33,13 @@ export class ExtraRoom {
     const stalls = backlogs.filter(({ ticks }) => ticks >= STALL_TICKS)
     const waits: PublisherWait[] = []
     for (const { name, ledger } of this.#sender.peers) {
-      for (const topic of ledger.outbox.stalledTopics(STILL_TICKS))
+      for (const topic of ledger.outbox.stalledTopics(LONG_STALL_TICKS))
         this.#environment.queueStalled(topic, name)
       for (const wait of ledger.outbox.waits) {
-        const { stillTicks } = wait.lane
+        const { stalledTicks } = wait.lane
         waits.push(wait)
-        if (stillTicks > 0 && stillTicks % STILL_TICKS === 0) doubleLimit(ledger.outbox.waits, wait, stalls)
+        if (stalledTicks > 0 && stalledTicks % LONG_STALL_TICKS === 0)
+          doubleLimit(ledger.outbox.waits, wait, stalls)
       }
     }
     if (waits.length === 0) return
@@ -60,5 +61,5 @@ function doubleLimit(waits: PublisherWaits, wait: PublisherWait, stalls: readonl
 
 /** Handlers that wait for a queue that moves are not stuck, however long they take. */
 function isProgressOf(topic: string, { handlerTopic, ticks, lane }: PublisherWait): boolean {
-  return lane.stillTicks < STUCK_TICKS - STALL_TICKS && (handlerTopic === topic || ticks >= STUCK_TICKS / 2)
+  return lane.stalledTicks < STUCK_TICKS - STALL_TICKS && (handlerTopic === topic || ticks >= STUCK_TICKS / 2)
 }

@@ -45,7 +45,7 @@ export class Dialer {
   readonly #context: LinkContext
   readonly #connectToSelf: (link: Link) => void
   readonly #open = new Map<number, Stream>()
-  /** Dials that wait for their turn, and those that have started since the last tick. */
+  /** Dials that wait to start, and those that have started since the last tick. */
   readonly #queued = new Map<Link, Dial>()
   readonly #urgent = new Set<Link>()
   readonly #active = new Set<Link>()

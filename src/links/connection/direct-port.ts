@@ -15,8 +15,8 @@ import { type Wire, wireOf } from './wire.ts'
 
 const TOKEN_BYTES = 32
 /** An offer is open for 5 s. The dialer waits longer, since the acceptor may be blocked. */
-const OFFER_TICKS = 10
-const DIAL_TICKS = 20
+export const OFFER_TICKS = 10
+export const DIAL_TICKS = 20
 /** Accepted connections that have not presented a token. A further one replaces the oldest. */
 const MAX_UNIDENTIFIED = 256
 

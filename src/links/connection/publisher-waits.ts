@@ -8,7 +8,7 @@ export const NO_WAITS: readonly PublisherWait[] = []
 const RAISED_QUEUE_SHARE = { handlers: 3 / 4, others: 1 / 2 } as const
 
 /** The queue of one topic. A peer can have 100,000, so each carries its own state, which saves a Map. */
-export interface PacedLane {
+export interface PublisherLane {
   readonly topic: string
   readonly bytes: number
   /** What the receiver has granted. Infinite unless the topic is throttled. */
@@ -16,27 +16,27 @@ export interface PacedLane {
   /** Ticks since the last grant, even one of 0 bytes. */
   readonly idleTicks: number
   /** Ticks since the handlers of a throttled topic have last taken a frame. */
-  readonly stillTicks: number
+  readonly stalledTicks: number
   waits: readonly PublisherWait[]
   /** The size up to which publishers do not wait, by the topic of their handler: see `../extra-room.ts`. */
   raisedLimits: Map<string, number> | undefined
 }
 
 /** All lanes of the peer. */
-export interface PacedQueues {
-  /** Whether the lane is above the usual limit, and its receiver still sets the pace. */
-  holdsUp(lane: PacedLane): boolean
+export interface PublisherQueues {
+  /** Whether the lane is above the usual limit, and its receiver has not stalled. */
+  holdsUp(lane: PublisherLane): boolean
   /** Whether the queues have used this share of the bytes at which messages are dropped. */
   hasUsed(share: number): boolean
 }
 
 /** The calls that wait for one lane, and come from the handlers of one topic. */
 export class PublisherWait extends Wait {
-  readonly lane: PacedLane
+  readonly lane: PublisherLane
   readonly handlerTopic: string
   ticks = 0
 
-  constructor(lane: PacedLane, handlerTopic: string) {
+  constructor(lane: PublisherLane, handlerTopic: string) {
     super()
     this.lane = lane
     this.handlerTopic = handlerTopic
@@ -44,10 +44,10 @@ export class PublisherWait extends Wait {
 }
 
 export class PublisherWaits {
-  readonly #queues: PacedQueues
+  readonly #queues: PublisherQueues
   readonly #waits = new Set<PublisherWait>()
 
-  constructor(queues: PacedQueues) {
+  constructor(queues: PublisherQueues) {
     this.#queues = queues
   }
 
@@ -56,7 +56,7 @@ export class PublisherWaits {
   }
 
   /** Returns undefined if the publisher may continue, and otherwise a wait that ends when there is room. */
-  pace(lane: PacedLane, handlerTopic: string): Wait | undefined {
+  waitFor(lane: PublisherLane, handlerTopic: string): Wait | undefined {
     if (!this.#queues.holdsUp(lane) || this.#isBelowRaisedLimit(lane, handlerTopic)) return undefined
     const known = waitOf(lane, handlerTopic)
     if (known !== undefined) return known
@@ -67,7 +67,7 @@ export class PublisherWaits {
   }
 
   /** Lets the publishers of one handler continue until the lane has this size. */
-  raiseLimit(lane: PacedLane, handlerTopic: string, limitBytes: number): void {
+  raiseLimit(lane: PublisherLane, handlerTopic: string, limitBytes: number): void {
     lane.raisedLimits ??= new Map()
     lane.raisedLimits.set(handlerTopic, Math.max(limitBytes, lane.raisedLimits.get(handlerTopic) ?? 0))
     const wait = waitOf(lane, handlerTopic)
@@ -75,17 +75,17 @@ export class PublisherWaits {
   }
 
   /** Publishers that still wait for a lane that moves are merely too fast, and get their usual limit back. */
-  onMoved(lane: PacedLane): void {
+  onMoved(lane: PublisherLane): void {
     for (const { handlerTopic } of lane.waits) lane.raisedLimits?.delete(handlerTopic)
   }
 
   /** The receiver has caught up with the lane. */
-  onResumed(lane: PacedLane): void {
+  onResumed(lane: PublisherLane): void {
     lane.raisedLimits = undefined
   }
 
   /** Ends the waits for a lane, if it has room. */
-  release(lane: PacedLane): void {
+  release(lane: PublisherLane): void {
     if (lane.waits.length === 0 || this.#queues.holdsUp(lane)) return
     for (const wait of lane.waits) this.#end(wait)
   }
@@ -99,7 +99,7 @@ export class PublisherWaits {
   }
 
   /** A raised limit applies only while the queues are far from the size at which messages are dropped. */
-  #isBelowRaisedLimit(lane: PacedLane, handlerTopic: string): boolean {
+  #isBelowRaisedLimit(lane: PublisherLane, handlerTopic: string): boolean {
     if (lane.bytes >= (lane.raisedLimits?.get(handlerTopic) ?? 0)) return false
     const { handlers, others } = RAISED_QUEUE_SHARE
     return !this.#queues.hasUsed(handlerTopic === NO_HANDLER ? others : handlers)
@@ -112,6 +112,6 @@ export class PublisherWaits {
   }
 }
 
-function waitOf(lane: PacedLane, handlerTopic: string): PublisherWait | undefined {
+function waitOf(lane: PublisherLane, handlerTopic: string): PublisherWait | undefined {
   return lane.waits.find((wait) => wait.handlerTopic === handlerTopic)
 }

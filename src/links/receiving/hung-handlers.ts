@@ -67,6 +67,6 @@ export class HungHandlers {
 }
 
 /** The calls of a closed subscription take no place. */
-function hasPlace({ running, detached }: Call): boolean {
-  return running > 0 && detached === undefined
+function hasPlace({ running, orphan }: Call): boolean {
+  return running > 0 && orphan === undefined
 }

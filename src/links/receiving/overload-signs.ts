@@ -9,8 +9,8 @@ import type { Timed } from '../shedding.ts'
 const MANY_CALLS = 32
 /** A call that takes less than this share of its timeout has not queued. It may have been a cache hit. */
 const MIN_QUEUED_TIMEOUT_SHARE = 1 / 8
-/** A queue moves steadily. It does not stand still for this share of a timeout. */
-const MAX_STANDSTILL_TIMEOUT_SHARE = 1 / 4
+/** A queue moves steadily. It does not stall for this share of a timeout. */
+const MAX_STALL_TIMEOUT_SHARE = 1 / 4
 /** A duration fits a prediction if they differ by less than this factor. */
 const MAX_PREDICTION_ERROR_FACTOR = 1.5
 /** Each call that fits scores 1. The search for a queue begins again when the score is used up. */
@@ -53,7 +53,7 @@ export class QueueSigns {
   onFinished(call: Timed, calls: number, elapsedMs: number, now: number): Overload | undefined {
     const timeoutMs = call.deadline - call.arrivedAt
     if (calls < MANY_CALLS || elapsedMs < MIN_QUEUED_TIMEOUT_SHARE * timeoutMs) return undefined
-    const hasStoodStill = now - this.#lastFinishAt > MAX_STANDSTILL_TIMEOUT_SHARE * timeoutMs
+    const hasStalled = now - this.#lastFinishAt > MAX_STALL_TIMEOUT_SHARE * timeoutMs
     this.#lastFinishAt = now
     const callsGrowth = calls / this.#first.calls
     const timeGrowth = elapsedMs / this.#first.elapsedMs
@@ -63,7 +63,7 @@ export class QueueSigns {
     this.#score = Math.min(SCORE.max, this.#score + (fits ? 1 : SCORE.misfit))
     // A queue that forms later must not be compared with a call from the steady time before it.
     const isSteady = !isSteep && now - this.#first.at > timeoutMs
-    if (hasStoodStill || isSteady || this.#score < 0) {
+    if (hasStalled || isSteady || this.#score < 0) {
       this.#first = { calls, elapsedMs, at: now }
       this.#score = this.#lateCalls = 0
     } else if (fits && hasGrown && now > call.deadline) this.#lateCalls += 1

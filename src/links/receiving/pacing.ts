@@ -29,7 +29,7 @@ export const LONG_TURN_MS = 50
  */
 const HARMFUL_TURN = { ms: 1_000, calls: 32 } as const
 /** After a shorter turn, the thread has caught up with its work. */
-const SHORT_TURN_MS = 15
+export const SHORT_TURN_MS = 15
 /** Fewer calls say nothing about their cost. */
 const MIN_CALLS = 4
 /**

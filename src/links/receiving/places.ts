@@ -1,7 +1,7 @@
 /**
  * A worker's free places for the jobs of `requestAny()`. `sending/job-queue.ts` describes the protocol.
  *
- * Callers with waiting jobs get the free places in turn. A place is held for its caller until the next
+ * Callers with waiting jobs get the free places round-robin. A place is held for its caller until the next
  * `want` frame, which follows the jobs, so a faster caller cannot take it.
  */
 import { FRAME, TICK_INTERVAL_MS } from '../frames/protocol.ts'
@@ -23,11 +23,11 @@ export interface Capacity {
 }
 
 class TopicPlaces {
-  /** In the order of their turns. */
+  /** In round-robin order. */
   readonly waiting = new Set<Caller>()
   readonly holds = new Map<Caller, { places: number; ticksLeft: number }>()
   heldPlaces = 0
-  /** Accepted jobs that wait for the event loop, or for their turn among ordinary requests. */
+  /** Accepted jobs that wait for the event loop, or behind ordinary requests. */
   queuedJobs = 0
 
   release(caller: Caller): void {

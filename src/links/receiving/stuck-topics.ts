@@ -3,7 +3,7 @@ import type { LinkContext } from '../context.ts'
 import { TICK_INTERVAL_MS } from '../frames/protocol.ts'
 import type { Call, Load, Origin, Subscriber } from './call.ts'
 
-/** Saturated handlers of which none finishes for 30 s are stuck, and no longer pace their publishers. */
+/** Saturated handlers that have stalled for 30 s are stuck, and no longer hold up their publishers. */
 export const STUCK_TICKS = 60
 /** While so many topics are stuck, further ones cause no warning. */
 const MAX_REPORTED_TOPICS = 100

@@ -19,7 +19,7 @@ export class Processes {
   staged: Peer | undefined
   readonly #newPeer: (receiverId: number) => Peer
   #stagingTicks = 0
-  #turn = 0
+  #cursor = 0
   /** The processes in the latest list. */
   #latestIds: readonly number[] = []
   /** Processes that have attached since the first contact. They get keys once their topics are known. */
@@ -209,7 +209,7 @@ export class Processes {
     let candidates = this.peers
     for (const prefers of preferences) if (candidates.some(prefers)) candidates = candidates.filter(prefers)
     if (!candidates.every(isStaying) && candidates.some(isStaying)) candidates = candidates.filter(isStaying)
-    if (key === undefined) return candidates[this.#turn++ % candidates.length]
+    if (key === undefined) return candidates[this.#cursor++ % candidates.length]
     const bytes = Buffer.from(key)
     const scores = candidates.map(({ receiverId }) => hashOf(receiverId, bytes, 0, bytes.length))
     return candidates[scores.indexOf(Math.max(...scores))]

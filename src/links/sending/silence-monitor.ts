@@ -15,7 +15,7 @@ const SILENT_TICKS = 6
 const GRACE_TICKS = 4
 
 /** A connection that carries nothing, and only waits for the peer's first frame. */
-class TrialLink extends Link {
+class CanaryLink extends Link {
   hasResponded = false
   ticks = 0
   readonly #onEnded: (link: Link) => void
@@ -43,20 +43,20 @@ class TrialLink extends Link {
   }
 }
 
-export interface TrialDialer {
+export interface CanaryDialer {
   dial(link: Link): void
   finished(link: Link): void
 }
 
 export class SilenceMonitor {
   readonly #context: LinkContext
-  readonly #dialer: TrialDialer
-  #trial: TrialLink | undefined
+  readonly #dialer: CanaryDialer
+  #canary: CanaryLink | undefined
   #receivedBytes = 0
   #silentTicks = 0
   #ticksSinceRelied: number | undefined
 
-  constructor(context: LinkContext, dialer: TrialDialer) {
+  constructor(context: LinkContext, dialer: CanaryDialer) {
     this.#context = context
     this.#dialer = dialer
   }
@@ -86,25 +86,25 @@ export class SilenceMonitor {
     if (isDelivered || receivedBytes !== this.#receivedBytes) this.reset()
     else this.#silentTicks += 1
     this.#receivedBytes = receivedBytes
-    const trial = this.#trial
-    if (trial === undefined) {
-      if (this.isSilent) this.#startTrial()
+    const canary = this.#canary
+    if (canary === undefined) {
+      if (this.isSilent) this.#startCanary()
       return false
     }
-    trial.ticks += 1
-    if (trial.hasResponded) return trial.ticks >= GRACE_TICKS
-    if (trial.isClosed || trial.ticks > HANDSHAKE_TIMEOUT_TICKS) this.reset()
+    canary.ticks += 1
+    if (canary.hasResponded) return canary.ticks >= GRACE_TICKS
+    if (canary.isClosed || canary.ticks > HANDSHAKE_TIMEOUT_TICKS) this.reset()
     return false
   }
 
   reset(): void {
-    this.#trial?.close('the link is no longer checked')
-    this.#trial = undefined
+    this.#canary?.close('the link is no longer checked')
+    this.#canary = undefined
     this.#silentTicks = 0
   }
 
-  #startTrial(): void {
-    this.#trial = new TrialLink(this.#context, (link) => this.#dialer.finished(link))
-    this.#dialer.dial(this.#trial)
+  #startCanary(): void {
+    this.#canary = new CanaryLink(this.#context, (link) => this.#dialer.finished(link))
+    this.#dialer.dial(this.#canary)
   }
 }

@@ -1,4 +1,4 @@
-/** Held broadcasts of a real process. Their rules are tested in `test/unit/links/sending/broadcast-pacer.test.ts`. */
+/** Held broadcasts of a real process. Their rules are tested in `test/unit/links/sending/broadcast-batcher.test.ts`. */
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { test } from 'node:test'

@@ -7,7 +7,7 @@ import type { InboundLink } from '../../../src/links/receiving/inbound-link.ts'
 import type { Inbox } from '../../../src/links/receiving/inbox.ts'
 import type { Receiver } from '../../../src/links/receiving/receiver.ts'
 import type { Responses } from '../../../src/links/receiving/responses.ts'
-import type { BroadcastPacer } from '../../../src/links/sending/broadcast-pacer.ts'
+import type { BroadcastBatcher } from '../../../src/links/sending/broadcast-batcher.ts'
 import type { Ledger } from '../../../src/links/sending/ledger.ts'
 import type { Peer } from '../../../src/links/sending/peer.ts'
 import type { Sender } from '../../../src/links/sending/sender.ts'
@@ -27,7 +27,7 @@ function ending(fields: Partial<Peer> = {}, ledger: Partial<Ledger> = {}) {
   const sender = fake<Sender>({
     peers: [peer],
     unsettledPeers: [],
-    pacer: fake<BroadcastPacer>({ stop: () => log.push('unpaced') }),
+    batcher: fake<BroadcastBatcher>({ stop: () => log.push('unbatched') }),
   })
   const receiver = fake<Receiver>({ links: new Set(), inbox: fake<Inbox>({ isIdle: true }) })
   return { ...around, log, peer, receiver, end: new Ending(around.context, sender, receiver) }
@@ -36,7 +36,7 @@ function ending(fields: Partial<Peer> = {}, ledger: Partial<Ledger> = {}) {
 test('checks the peers once per turn with progress, and only during a wait', async () => {
   const { end, peer, log, turn, tasks, timers } = ending()
   const settled = end.settleMessages()
-  assert.deepEqual(log.splice(0), ['unpaced', 'asked'])
+  assert.deepEqual(log.splice(0), ['unbatched', 'asked'])
   for (const isSettled of [false, true]) {
     Object.assign(peer, { isSettled })
     end.onProgress()

@@ -47,8 +47,8 @@ test('makes a publisher wait from the first byte above its share', () => {
     const { outbox } = queued(sized(MiB - LANE + excess), sized(MiB / 2 - LANE + excess, 'u'))
     outbox.throttle('u', 0)
     outbox.throttle('v', 0)
-    for (const topic of 'tu') assert.deepEqual(outbox.pacePublisher(topic) !== undefined, excess === 1)
-    assert.equal(outbox.pacePublisher('unused'), undefined)
+    for (const topic of 'tu') assert.deepEqual(outbox.backpressureOn(topic) !== undefined, excess === 1)
+    assert.equal(outbox.backpressureOn('unused'), undefined)
     assert.equal([...outbox.waits].length, 2 * excess)
     for (const { lane, handlerTopic } of outbox.waits) outbox.waits.raiseLimit(lane, handlerTopic, 2 * MiB)
     assert.deepEqual([...outbox.waits], [])
@@ -66,7 +66,7 @@ for (const [cause, act] of Object.entries<(outbox: LinkOutbox) => unknown>({
     drain(outbox)
     outbox.push(sized(KiB, 'u'))
     outbox.push(sized(MiB - LANE))
-    const room = outbox.pacePublisher('t')?.ended
+    const room = outbox.backpressureOn('t')?.ended
     assert.deepEqual(await Promise.race([room, 'waits']), 'waits')
     act(outbox)
     assert.deepEqual(await Promise.race([room, 'waits']), undefined)

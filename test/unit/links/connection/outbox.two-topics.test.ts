@@ -36,8 +36,8 @@ for (const [one, other] of ['tu', 'ut']) {
     const outbox = outboxWith(sized(100, one), sized(2 * MiB, other))
     for (const topic of 'tu') outbox.throttle(topic, 0)
     outbox.resume(one)
-    assert.equal(outbox.pacePublisher(one), undefined)
-    assert.notEqual(outbox.pacePublisher(other), undefined)
+    assert.equal(outbox.backpressureOn(one), undefined)
+    assert.notEqual(outbox.backpressureOn(other), undefined)
   })
 
   test(`names the longer queue ${one} if the receiver reads nothing`, () => {

@@ -111,7 +111,7 @@ test('ends the wait of a handler for its own topic by a refusal', async () => {
   assert.equal(resultOf(await world.outcome(a.request('b', 'work'))), 'full')
 })
 
-test('paces a publisher without loss, until the handler is stuck', async () => {
+test('holds up a publisher without loss, until the handler is stuck', async () => {
   const { world, a, b } = await service()
   let [published, handled] = [0, 0]
   b.subscribe('work', () => (++handled > 20 ? never() : b.sleep(2_000)), { concurrency: 1 })

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FRAME, frameOf } from '../../../../src/links/frames/protocol.ts'
-import { type Call, DetachedCall } from '../../../../src/links/receiving/call.ts'
+import { type Call, OrphanedCall } from '../../../../src/links/receiving/call.ts'
 import { HungHandlers } from '../../../../src/links/receiving/hung-handlers.ts'
 import { fake, surroundings } from '../surroundings.ts'
 
@@ -42,7 +42,7 @@ test('tells a caller once, 60 ticks after the first abort, and once when the cal
 test('ignores calls without a place, and warns only of jobs', () => {
   const { hung, warnings, abort, tick } = start()
   abort('waiting', { running: 0 })
-  abort('closed', { detached: new DetachedCall('closed') })
+  abort('closed', { orphan: new OrphanedCall('closed') })
   abort('request', { isJob: false })
   tick(60)
   assert.deepEqual([...hung.count().keys()], ['request'])

@@ -37,18 +37,18 @@ function scene(workerCount = 3) {
     return count
   }
   /** How long a job waits before the first worker is admitted. */
-  const standstillMs = (timeout: number, maxWaitMs?: number) => {
+  const stallMs = (timeout: number, maxWaitMs?: number) => {
     const start = now
     while (!rule.admits(workers[0]) && now < start + timeout) tick(1, { timeout, maxWaitMs })
     return now - start
   }
   const avoided = () => workers.flatMap((worker, index) => (rule.avoids(worker) ? [index] : []))
   rule.setWorkers(workers)
-  return { rule, workers, warnings, fail, succeed, tick, missedJobs, standstillMs, avoided }
+  return { rule, workers, warnings, fail, succeed, tick, missedJobs, stallMs, avoided }
 }
 
-test('a worker misses one turn for each strike beyond four, and 16 at most', () => {
-  for (const [strikes, turns] of [
+test('a worker misses one rotation for each strike beyond four, and 16 at most', () => {
+  for (const [strikes, rotations] of [
     [4, 0],
     [5, 1],
     [6, 2],
@@ -57,7 +57,7 @@ test('a worker misses one turn for each strike beyond four, and 16 at most', () 
   ]) {
     const { fail, missedJobs } = scene()
     fail(0, strikes)
-    assert.equal(missedJobs(), 3 * turns, `${strikes} strikes`)
+    assert.equal(missedJobs(), 3 * rotations, `${strikes} strikes`)
   }
 })
 
@@ -102,37 +102,37 @@ test('the last worker that is left has no strikes', () => {
   assert.deepEqual(avoided(), [])
 })
 
-test('a standstill lasts for a quarter of the strikes or of the timeout, and ends before maxWait', () => {
+test('a stall lasts for a quarter of the strikes or of the timeout, and ends before maxWait', () => {
   for (const [spanMs, timeout, maxWaitMs, expectedMs] of [
     [0, 60_000, undefined, TICK_MS],
     [20_000, 60_000, undefined, 5_000],
     [3_600_000, 60_000, undefined, 15_000],
     [3_600_000, 60_000, 3_000, 2_500],
   ] as const) {
-    const { fail, standstillMs } = scene()
+    const { fail, stallMs } = scene()
     fail(0, 5, spanMs / 4)
-    assert.equal(standstillMs(timeout, maxWaitMs), expectedMs)
+    assert.equal(stallMs(timeout, maxWaitMs), expectedMs)
   }
 })
 
-test('a standstill begins anew when a healthy worker gets a job, no job waits, or the avoided worker fails', () => {
+test('a stall begins anew when a healthy worker gets a job, no job waits, or the avoided worker fails', () => {
   for (const cause of ['a job', 'an empty queue', 'a failure']) {
-    const { rule, workers, fail, tick, standstillMs } = scene()
+    const { rule, workers, fail, tick, stallMs } = scene()
     fail(0, 5, 60_000)
     tick(15, { timeout: 40_000 })
     if (cause === 'a job') rule.onSent(workers[1], false)
     else if (cause === 'an empty queue') tick(1)
     else fail(0)
-    assert.equal(standstillMs(40_000), 10_000, cause)
+    assert.equal(stallMs(40_000), 10_000, cause)
   }
 })
 
-test('after a standstill, an avoided worker gets a job at each tick', () => {
-  const { rule, workers, fail, standstillMs } = scene()
+test('after a stall, an avoided worker gets a job at each tick', () => {
+  const { rule, workers, fail, stallMs } = scene()
   fail(0, 5, 60_000)
-  standstillMs(40_000)
+  stallMs(40_000)
   rule.onSent(workers[0], false)
-  assert.equal(standstillMs(40_000), TICK_MS)
+  assert.equal(stallMs(40_000), TICK_MS)
 })
 
 test('an avoided worker is reported once, if it fails again after twelve successes of the others', () => {

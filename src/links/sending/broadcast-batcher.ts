@@ -12,7 +12,7 @@ const MAX_HOLD_MS = 2
 /** A queue of this size is worth a write. */
 export const MAX_HELD_BYTES = 64 * 1024
 
-export class BroadcastPacer {
+export class BroadcastBatcher {
   readonly #environment: LinkEnvironment
   #held: Set<Link> | undefined
   /**
