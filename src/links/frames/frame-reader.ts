@@ -15,6 +15,8 @@ import {
   MAX_TOPIC_BYTES,
 } from './protocol.ts'
 
+/** A frame that only carries a subject has `{}`, and nothing so short can hold a header. */
+const EMPTY_HEADERS_BYTES = 2
 /** A large payload that makes no progress for 30 s loses its memory. */
 const MAX_STALLED_TICKS = 60
 /**
@@ -128,8 +130,7 @@ export class FrameReader {
     } else {
       this.cost += this.#frameCost
       if (!isHeaders) this.#sink.onFrame(this.#withPayload(frame, bytes, start, length))
-      // A frame that only carries a subject has `{}`, and nothing so short can hold a header.
-      else if (length > 2) this.#headers = bytes.toString(undefined, start, start + length)
+      else if (length > EMPTY_HEADERS_BYTES) this.#headers = bytes.toString(undefined, start, start + length)
       return start + length
     }
     if (this.#missing === 0) this.cost += this.#frameCost
@@ -195,8 +196,8 @@ export class FrameReader {
     if (assembly.filled === assembly.length) {
       if (assembly === this.#large) this.#releaseLarge()
       if (isSkipped) this.#sink.onSkipped(frame)
-      else if (frame.type === FRAME.headers) this.#headers = UTF8.decode(frame.payload)
-      else this.#sink.onFrame(frame)
+      else if (frame.type !== FRAME.headers) this.#sink.onFrame(frame)
+      else if (assembly.length > EMPTY_HEADERS_BYTES) this.#headers = UTF8.decode(frame.payload)
     }
     return at + length
   }
