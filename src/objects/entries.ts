@@ -20,7 +20,7 @@ export class Entry {
   owner: string | undefined
   phase: 'closed' | 'opening' | 'open' | 'closing' | 'sending' = 'closed'
   /** Defined while it is opening, open or closing. */
-  object: LiveObject | undefined
+  object: LiveObject<Entry> | undefined
   /** The encoded result of `keep`, until the next `open` has succeeded. */
   state = NO_STATE
   /** Whether its last `close` was for a move, and may have saved nothing. Then it opens without a call. */

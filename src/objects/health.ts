@@ -14,7 +14,7 @@ interface HealthContext {
   readonly settings: Settings
   readonly agreement: Agreement
   readonly table: Table
-  readonly host: ObjectHost
+  readonly host: ObjectHost<Entry>
   readonly reports: Reports
 }
 

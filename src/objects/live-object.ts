@@ -6,15 +6,20 @@ import { encodeSendable } from '../mail/sendable.ts'
 import { onAbort } from '../util/abort-signals.ts'
 import { isAsyncIterable, isOnlyIterable, openSource, type Source } from '../util/async-iterable.ts'
 import { isThenable } from '../util/thenable.ts'
-import type { Entry } from './entries.ts'
 import { refusal } from './protocol.ts'
 import type { OpenContext } from './types.ts'
 
 /** A further call is refused as `busy`, so that one key cannot take all places of the topic. */
 export const MAX_WAITING_CALLS = 1_024
 
+/** What an object needs of its entry. */
+interface ObjectEntry {
+  readonly key: string
+  readonly object: unknown
+}
+
 /** What all objects of a kind share. */
-export interface ObjectHost {
+export interface ObjectHost<Entry> {
   readonly concurrency: number
   readonly streamTopic: string
   /** The calls that wait, for all objects. */
@@ -30,7 +35,7 @@ interface WaitingCall {
   fail(error: unknown): void
 }
 
-export class LiveObject {
+export class LiveObject<Entry extends ObjectEntry> {
   /** The result of `open`. */
   value: unknown
   runningCalls = 0
@@ -45,7 +50,7 @@ export class LiveObject {
   /** Whether `close` has failed since the last tick. */
   awaitsRetry = false
   isDuplicate = false
-  readonly #host: ObjectHost
+  readonly #host: ObjectHost<Entry>
   readonly #entry: Entry
   /** What a call does after `close` has begun is not saved, so this number must not change during a call. */
   #closeCount = 0
@@ -56,7 +61,7 @@ export class LiveObject {
   #controller: AbortController | undefined
   #isAborted = false
 
-  constructor(host: ObjectHost, entry: Entry) {
+  constructor(host: ObjectHost<Entry>, entry: Entry) {
     this.#host = host
     this.#entry = entry
   }

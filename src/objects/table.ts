@@ -29,7 +29,7 @@ export interface Settings extends Pick<ObjectsOptions, 'open' | 'handle' | 'clos
 export interface TableContext {
   readonly settings: Settings
   readonly situation: Situation
-  readonly host: ObjectHost
+  readonly host: ObjectHost<Entry>
   readonly handOver: HandOver
   readonly reports: Reports
   /** No function of the application runs in the async context of another call. */
@@ -104,7 +104,7 @@ export class Table {
   }
 
   /** Starts to open a closed entry. Calls can wait at the result. */
-  open(entry: Entry, state = () => decodeState(entry.state)): LiveObject {
+  open(entry: Entry, state = () => decodeState(entry.state)): LiveObject<Entry> {
     const object = new LiveObject(this.#context.host, entry)
     entry.object = object
     entry.hasFailed = false
@@ -165,7 +165,7 @@ export class Table {
   }
 
   /** The drain is overdue. An `open` that hangs has changed nothing, so the state moves on without it. */
-  abandonOpening(entry: Entry, object: LiveObject): void {
+  abandonOpening(entry: Entry, object: LiveObject<Entry>): void {
     const { since, side, isActive, state } = entry
     this.#discard(entry, object)
     this.#endDuplicate(entry)
@@ -248,7 +248,7 @@ export class Table {
     }
   }
 
-  async #open(entry: Entry, object: LiveObject, state: () => unknown): Promise<void> {
+  async #open(entry: Entry, object: LiveObject<Entry>, state: () => unknown): Promise<void> {
     const { settings, reports, inContext } = this.#context
     const { since, side } = entry
     // Nobody waits for such an open, so it counts toward the limit.
@@ -282,7 +282,7 @@ export class Table {
     this.onChange(entry, true)
   }
 
-  async #close(entry: Entry, object: LiveObject, reason: CloseReason): Promise<void> {
+  async #close(entry: Entry, object: LiveObject<Entry>, reason: CloseReason): Promise<void> {
     const { settings, reports, inContext } = this.#context
     const { close, keep } = settings
     if (object.isBusy && reason !== 'duplicate')
@@ -330,21 +330,21 @@ export class Table {
     this.#onClosed(entry, object)
   }
 
-  #onCloseFailed(entry: Entry, object: LiveObject, error: unknown): void {
+  #onCloseFailed(entry: Entry, object: LiveObject<Entry>, error: unknown): void {
     this.unsaved.set(entry, messageOf(error))
     object.awaitsRetry = true
     object.isServing = true
     this.#setPhase(entry, 'open')
   }
 
-  #reopenStuck(entry: Entry, closed: LiveObject, state: unknown, error: unknown): void {
+  #reopenStuck(entry: Entry, closed: LiveObject<Entry>, state: unknown, error: unknown): void {
     this.#context.inContext(() => closed.abort())
     entry.isActive = true
     this.open(entry, () => state).isStuck = true
     this.unsaved.set(entry, messageOf(error))
   }
 
-  #onClosed(entry: Entry, object: LiveObject): void {
+  #onClosed(entry: Entry, object: LiveObject<Entry>): void {
     entry.object = undefined
     this.unsaved.delete(entry)
     this.#setPhase(entry, 'closed')
@@ -355,7 +355,7 @@ export class Table {
   }
 
   /** The key is free at once. The object closes as soon as its `open` or an earlier `close` allows. */
-  #discard(entry: Entry, object: LiveObject): void {
+  #discard(entry: Entry, object: LiveObject<Entry>): void {
     this.entries.delete(entry.key)
     this.#duplicates.set(entry, this.#context.now())
     object.isDuplicate = true
