@@ -372,3 +372,15 @@ test('warns of the objects that a leave cannot save, and of those that a shutdow
   assert.ok(signals.every(({ aborted }) => aborted))
   await assert.rejects(scene.kind(a).request('key'), { code: 'ERR_CLUSTER_CLOSED' })
 })
+
+test('gives up the kind as soon as its objects have moved, long before a stage of the drain ends', async (t) => {
+  const scene = await Scene.start(t, 2, () => IN_MEMORY)
+  const [a, b] = scene.nodes
+  await scene.expect(a, 1)
+  for (const node of [b, a]) {
+    const drained = node.cluster.drain({ deadline: 600_000 })
+    assert.equal((await scene.sim.settled(drained, '10s')).how, 'done')
+  }
+  await assert.rejects(scene.sim.settled(scene.kind(a).request('key'), '1s'), { reason: 'no-subscriber' })
+  assert.equal(await scene.metric('objects.opened'), 30 + (await scene.metric('objects.moved')))
+})

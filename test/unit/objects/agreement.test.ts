@@ -15,6 +15,7 @@ class Subject {
   readonly dropped: string[] = []
   readonly decided: string[] = []
   isSettled = true
+  closesSlowly = false
   round = 0
   #sent: [string, RuleMessage][] = []
   readonly agreement = new Agreement(SELF, {
@@ -25,7 +26,10 @@ class Subject {
     copiesFor: () => [],
     copyOf: (key) => this.own.get(key),
     isSettled: () => this.isSettled,
-    drop: (keys) => void this.dropped.push(...keys),
+    drop: (keys) => {
+      this.dropped.push(...keys)
+      if (this.closesSlowly) this.isSettled = false
+    },
     onOverruled: () => undefined,
     onDecided: (owner) => void this.decided.push(owner),
   })
@@ -215,4 +219,31 @@ test('remembers a missing holder until it has returned, or for a day from its fa
   assert.deepEqual([agreement.missing.has(C), agreement.missing.isEmpty, subject.decided], [false, false, []])
   for (const _ of [1, 2]) agreement.onTick(6_000 + MAX_MISSING_MS)
   assert.deepEqual([agreement.missing.isEmpty, subject.decided], [true, [SELF]])
+})
+
+test('chooses between the copies of two other holders, whichever answers first', () => {
+  for (const order of [
+    [B, C],
+    [C, B],
+  ]) {
+    const subject = new Subject(viewOf(SELF, B, C))
+    for (const from of order) subject.answer(from, [['key', from === B ? 100 : 9_000, 3, false]])
+    subject.agreement.onTick(0)
+    assert.deepEqual([subject.agreement.holderOf('key'), subject.takeSent()], [B, [`drop to ${C}`]])
+  }
+})
+
+test('agrees only when its own duplicates have closed, and then starts no round without a cause', () => {
+  const subject = new Subject(viewOf(SELF, B))
+  const { agreement } = subject
+  subject.own.set('key', { holder: SELF, since: 0, side: 2, isTrace: false })
+  subject.closesSlowly = true
+  agreement.onTick(0)
+  subject.answer(B, [['key', 100, 2, false]])
+  assert.deepEqual([agreement.isAgreed, subject.decided], [false, []])
+  subject.isSettled = true
+  agreement.advance(0)
+  agreement.onView(agreement.view, true, 0)
+  agreement.onTick(0)
+  assert.deepEqual([subject.takeSent(), subject.decided], [[`invite to ${B}`], [SELF]])
 })
