@@ -1,9 +1,12 @@
 /** One connection of an HTTP server, with its unfinished responses, and the ways to close it. */
 import type { IncomingHttpHeaders } from 'node:http'
-import { constants, type Http2Session, type Http2Stream } from 'node:http2'
+import type { Http2Session, Http2Stream } from 'node:http2'
 import type { Socket } from 'node:net'
 import { closeAfter, currentResponseOf, isHttp1, lastRequestOf } from './http1-sockets.ts'
 import { closeWebSocket, destroyUpgraded } from './upgraded-sockets.ts'
+
+/** The error code CANCEL. Importing it would load HTTP/2 and TLS into every process. */
+const HTTP2_CANCEL = 8
 
 /** A request whose response is unfinished. */
 export interface OpenRequest {
@@ -67,7 +70,7 @@ export class HttpConnection {
     for (const [stream, request] of this.#streams) {
       if (!isTunnel(request) && !isEndless(request)) continue
       // Any other code would cause an `error` event, for which the application may have no listener.
-      stream.close(constants.NGHTTP2_CANCEL)
+      stream.close(HTTP2_CANCEL)
       stream.destroy()
     }
   }
