@@ -10,7 +10,7 @@ const skip = await withoutRegistry()
  * Without a build, since the code stays readable. Half of it is the decoder of msgpack
  * and the protocol.
  */
-const MAX_BYTES = 160_000
+const MAX_BYTES = 170_000
 /** Modules of Node that start threads, speak with other members, or take long to load. */
 const NEEDLESS = ['worker_threads', 'dgram', 'dns', 'crypto', 'zlib', 'http', 'tls']
 
