@@ -6,6 +6,8 @@
 
 /** These reach only the product, the documentation, temporary files, and files that their callers name. */
 const WITHOUT_UNNAMED_INPUTS = [
+  'bench/sections/wide.ts',
+  'bench/wide/starts.ts',
   'test/integration/docs/api/declarations.ts',
   'test/integration/docs/examples/instances.ts',
   'test/integration/docs/examples/programs.ts',
@@ -24,8 +26,11 @@ const WITHOUT_UNNAMED_INPUTS = [
   'test/package/installations.ts',
   'test/package/package.test.ts',
   'test/package/previous-release.full.test.ts',
+  'test/package/stops.full.test.ts',
+  'test/stress/pool-members.ts',
   'test/stress/service/packed.ts',
   'test/support/checkout.ts',
+  'test/support/measured/packed.ts',
   'test/support/processes/serf-agent.ts',
   'test/support/processes/sharing-process.ts',
   'test/support/programs/mounted-files.ts',
@@ -37,6 +42,7 @@ const WITHOUT_UNNAMED_INPUTS = [
 export const UNNAMED_INPUTS = new Map<string, readonly RegExp[]>([
   ...WITHOUT_UNNAMED_INPUTS.map((file): [string, RegExp[]] => [file, []]),
   ['test/integration/cluster/membership/many-members.full.test.ts', [/^test\/support\/programs\//]],
+  ['test/integration/stored-data/agent-files.test.ts', [/^test\/integration\/stored-data\//]],
   ['test/integration/system/one-address.release.test.ts', [/^test\/unit\/workers\//, /\.quick\.test\.ts$/]],
   ['test/integration/system/wine.release.test.ts', [/^test\/unit\//]],
   ['test/package/checkout.release.test.ts', [/cluster\/lifecycle\/start-and-stop/]],

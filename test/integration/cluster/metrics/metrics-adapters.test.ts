@@ -316,10 +316,10 @@ test('accepts pino as a logger', async (t) => {
     logger: logger.child({ from: 'folkmoot' }),
     threads: 'one',
   })
-  // A member logs a warning when it drops a packet that it cannot read.
+  // A member logs a warning when it drops a packet with the label of another cluster.
   const socket = createSocket('udp4')
   t.after(() => socket.close())
-  socket.send(Uint8Array.of(200), cluster.localMember().port, '127.0.0.1')
+  socket.send(Uint8Array.of(244, 1, 120, 0), cluster.localMember().port, '127.0.0.1')
   await eventually('a warning', () => lines.some(({ level }) => level >= 40))
   await cluster.shutdown()
   assert.ok(lines.every(({ msg, from }) => typeof msg === 'string' && msg.length > 0 && from === 'folkmoot'))
