@@ -24,7 +24,7 @@ interface Doc {
 
 const ShareDB = createRequire(import.meta.url)('sharedb')
 const file = join(programFolder(), 'pubsub.mjs')
-const recipe = blocksOf('docs/guide/from-redis-or-nats.md').find(({ code }) => code.includes('ShareDB'))
+const recipe = blocksOf('docs/guide/recipes.md').find(({ code }) => code.includes('ShareDB'))
 writeFileSync(file, recipe?.code ?? assert.fail())
 const { ClusterPubSub } = await import(pathToFileURL(file).href)
 
