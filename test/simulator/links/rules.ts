@@ -1,6 +1,8 @@
 /**
- * The guarantees of docs/reference/limits.md as rules about a history. Each rule yields a description
- * of every violation. The number in its name is that of the guarantee.
+ * The guarantees of messaging as rules about a history. Each rule yields a description of every violation.
+ * The number in its name is that of its subject: 1 payloads, 2 delivery and order, 3 lost messages and
+ * 4 failed requests in docs/guide/messaging.md, 5 slow subscribers in docs/guide/overload.md,
+ * 6 stopping in docs/guide/graceful-shutdown.md, and 7 opening links in docs/internals/links.md.
  */
 import { CHANGING_TOPIC, SLOW_TOPIC } from './application.ts'
 import { type Entry, History, type Recorded } from './history.ts'
@@ -131,7 +133,7 @@ export const SAFETY: Rules = {
       const next = history.by('handle', receiver).find(({ id, topic, index }) => {
         if (topic !== message.topic || index < message.index || index > (report?.index ?? index)) return false
         const sent = history.sent(id)
-        // The exception that guarantee 3 states: a message to one name does not wait for a late subscription.
+        // One exception: a message to one name does not wait for a late subscription.
         if (topic === CHANGING_TOPIC && sent?.type === 'publish' && !sent.isBroadcast) return false
         return sent?.process === message.process && sent.sequence > message.sequence
       })
