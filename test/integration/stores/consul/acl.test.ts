@@ -19,7 +19,7 @@ import { startNode } from './start-node.ts'
 
 const MASTER = '11111111-2222-3333-4444-555555555555'
 
-const guide = join('docs', 'reference', 'stores.md')
+const guide = join('docs', 'guide', 'leader-election.md')
 /** The rules in the guide, in their order: those of a node, and of other processes with one address and with several. */
 const [NODE, OTHER, FAILOVER] = blocksOf(guide)
   .map(({ code }) => code)

@@ -19,7 +19,7 @@ import { isDefaultVersion, runServerTool, without } from '../../../support/serve
 import { blocksOf, textOf } from '../../docs/pages.ts'
 
 const KEY = 'jobs/nightly'
-const guide = join('docs', 'reference', 'stores.md')
+const guide = join('docs', 'guide', 'leader-election.md')
 /** The rights that the guide gives to a user. */
 const grants = blocksOf(guide).flatMap(({ code }) => [
   ...code.matchAll(/^etcdctl (role grant-permission .*)$/gm),

@@ -34,8 +34,8 @@ test('a password function', { skip: WITHOUT_POSTGRES }, async (t) => {
   await t.test('of the documented pool outlasts a rotation', async (t) => {
     const [secret, program] = [join(folder, 'password'), join(folder, 'pool.mjs')]
     const { code } =
-      blocksOf('docs/reference/stores.md').find(({ code }) => code.includes('new pg.Pool({\n')) ??
-      assert.fail('the reference has no such pool')
+      blocksOf('docs/guide/leader-election.md').find(({ code }) => code.includes('new pg.Pool({\n')) ??
+      assert.fail('the guide has no such pool')
     const local = code
       .replace("host: 'db.internal'", `host: '${server.ip}', port: ${server.port}`)
       .replace("user: 'shop'", "user: 'guarded'")
