@@ -74,7 +74,7 @@ test('lacks exactly the methods and properties that the guide lists', async (t) 
     ...missing(cluster, client),
     ...missing(cluster.keys, client.keys).map((name) => `keys.${name}`),
   ]
-  const guide = readFileSync(join(checkout, 'docs/guide/client.md'), 'utf8')
+  const guide = readFileSync(join(checkout, 'docs/guide/agent.md'), 'utf8')
   const [row] = /^\| methods and properties \|.*$/m.exec(guide) ?? ['']
   assert.deepEqual([...row.matchAll(/`([\w.]+)/g)].map(([, name]) => name).sort(), names.sort())
 })

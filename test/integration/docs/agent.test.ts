@@ -1,4 +1,4 @@
-/** The commands in docs/reference/agent.md run line by line as they are written. */
+/** The commands in docs/guide/agent.md run line by line as they are written. */
 import assert from 'node:assert/strict'
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -12,7 +12,7 @@ import { freshIp } from '../../support/networks/addresses.ts'
 import { killAtExit } from '../../support/processes/child-process.ts'
 
 const root = join(import.meta.dirname, '..', '..', '..', '..')
-const page = readFileSync(join(root, 'docs', 'reference', 'agent.md'), 'utf8')
+const page = readFileSync(join(root, 'docs', 'guide', 'agent.md'), 'utf8')
 const CLI = join(import.meta.dirname, '..', '..', '..', 'src', 'cli', 'main.js')
 
 test("runs the commands of the agent's page", {
