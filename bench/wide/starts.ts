@@ -1,7 +1,10 @@
 /** The rows with short processes: commands, imports, a first request and the simulator. Node's own start counts. */
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { connect } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { LIBRARY, PackedCluster, packedCommand } from '../../test/support/measured/packed.ts'
@@ -23,6 +26,8 @@ export interface StartRow {
 }
 
 const RUNS_PER_SAMPLE = 2
+/** The command `keys` needs a token. */
+const RPC_TOKEN = 'token'
 const NATS_CLIENT = import.meta.resolve('@nats-io/transport-node')
 const COMMANDS = [
   'members',
@@ -43,8 +48,8 @@ const moduleOf = (system: SystemName, name: string) => new URL(`${name}.js`, lib
 const commandOf = (system: SystemName) =>
   system === 'Serf-agent' ? ['serf'] : packedCommand(libraryOf(system))
 
-async function startAgent(system: SystemName): Promise<Agent> {
-  const agent = await spawnAgent(commandOf(system), 'one', [])
+async function startAgent(system: SystemName, flags: readonly string[] = []): Promise<Agent> {
+  const agent = await spawnAgent(commandOf(system), 'one', flags)
   while (agent.child.exitCode === null) {
     const socket = connect(agent.rpcPort, HOST)
     try {
@@ -69,7 +74,11 @@ export class Servers {
   /** All commands use the same agent, so that only the command differs. */
   async agent(system: SystemName): Promise<Agent> {
     if (this.#agent !== undefined) return this.#agent
-    const agent = await startAgent(system)
+    const folder = await mkdtemp(join(tmpdir(), 'folkmoot-bench-'))
+    this.#stops.push(() => rm(folder, { recursive: true }))
+    const file = join(folder, 'agent.json')
+    await writeFile(file, JSON.stringify({ rpc_auth: RPC_TOKEN }))
+    const agent = await startAgent(system, [`-config-file=${file}`])
     this.#stops.push(() => kill(agent.child))
     this.#agent = agent
     return agent
@@ -135,7 +144,8 @@ async function remoteCommand(line: string, system: SystemName, servers: Servers)
   const [name, ...args] = line === 'join' ? [line, `${HOST}:${port}`] : line.split(' ')
   // This command waits for several seconds.
   const runs = name === 'reachability' ? 1 : RUNS_PER_SAMPLE
-  return timed([...commandOf(system), name, `-rpc-addr=${HOST}:${rpcPort}`, ...args], runs)
+  const flags = [`-rpc-addr=${HOST}:${rpcPort}`, `-rpc-auth=${RPC_TOKEN}`]
+  return timed([...commandOf(system), name, ...flags, ...args], runs)
 }
 
 async function firstRequest(system: SystemName, servers: Servers): Promise<Sample> {

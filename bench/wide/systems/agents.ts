@@ -17,12 +17,11 @@ export interface Agent {
 export async function spawnAgent(
   command: readonly string[],
   name: string,
-  seeds: readonly number[],
+  flags: readonly string[],
 ): Promise<Agent> {
   const [port, rpcPort] = [await unusedPort(), await unusedPort()]
-  const flags = [`-node=${name}`, `-bind=${HOST}:${port}`, `-rpc-addr=${HOST}:${rpcPort}`, `-encrypt=${KEY}`]
-  const joins = seeds.map((seed) => `-join=${HOST}:${seed}`)
-  const child = spawn(command[0], [...command.slice(1), 'agent', ...flags, ...joins], { stdio: 'ignore' })
+  const common = [`-node=${name}`, `-bind=${HOST}:${port}`, `-rpc-addr=${HOST}:${rpcPort}`, `-encrypt=${KEY}`]
+  const child = spawn(command[0], [...command.slice(1), 'agent', ...common, ...flags], { stdio: 'ignore' })
   killAtExit(child)
   return { child, port, rpcPort }
 }
@@ -32,7 +31,7 @@ export function besideAgent(kind: 'Folkmoot' | 'Serf'): Open {
     const { child, port, rpcPort } = await spawnAgent(
       kind === 'Serf' ? ['serf'] : packedCommand(),
       `n${index}`,
-      seeds,
+      seeds.map((seed) => `-join=${HOST}:${seed}`),
     )
     const client = await (await packed('client')).connect(`${HOST}:${rpcPort}`, {
       connectTimeout: TIMEOUT_MS,

@@ -17,6 +17,12 @@ test('measures the chosen rows beside their alternatives', async () => {
   for (const row of tables[0].rows) assert.ok((medianOf(row['CPU ratio']) ?? 0) > 0, String(row.operation))
 })
 
+test('runs a command that needs the token of its agent', async () => {
+  const { tables } = await wide.run({ ...QUICK, rows: ['keys -list'], systems: ['Folkmoot', 'Serf-agent'] })
+  assert.equal(tables[0].rows.length, 1)
+  assert.ok((medianOf(tables[0].rows[0]['CPU ratio']) ?? 0) > 0)
+})
+
 test('refuses a word that selects no row', async () => {
   await assert.rejects(wide.run({ ...QUICK, rows: ['nothing'] }), /--rows has requests, .* not nothing/)
 })
