@@ -292,10 +292,7 @@ export async function folderWithSocketIo(
 
 /** The first code block of a language under a heading of the documentation. */
 export function blockUnder(heading: string, language: string, page?: string): string {
-  const pages =
-    page === undefined
-      ? ['docs/guide/platforms.md', 'docs/guide/frameworks.md', 'docs/reference/packaging.md']
-      : [page]
+  const pages = page === undefined ? ['docs/guide/deployment.md', 'docs/guide/frameworks.md'] : [page]
   const text = pages.map((one) => readFileSync(join(root, one), 'utf8')).join('\n')
   const [, section = ''] = text.split(new RegExp(`^#+ ${heading}\\b.*$`, 'm'))
   const found = new RegExp(`^\`\`\`${language}\\b[^\\n]*\\n(.*?)^\`\`\``, 'ms').exec(section)

@@ -7,13 +7,9 @@ import { blocksOf, pages, root, textOf } from './pages.ts'
 
 const WORKAROUNDS =
   /keepAliveTimeout|close(All|Idle)Connections|Server\.prototype\.close|'connection', 'close'/
-/** This page names the code that a user deletes. */
-const UPGRADING = 'docs/reference/upgrading.md'
 
 const examples = readdirSync(join(root, 'docs', 'examples')).map((file) => `docs/examples/${file}`)
-const manual = pages.filter(
-  (page) => /^(README|docs\/(guide|reference|api)\/)/.test(page) && page !== UPGRADING,
-)
+const manual = pages.filter((page) => /^(README|docs\/(guide|reference|api)\/)/.test(page))
 
 test('teaches no workaround for closing a server', () => {
   assert.ok(manual.length > 30 && examples.length > 10, 'the files are read')

@@ -83,7 +83,7 @@ test('lists every setting of the agent', () => {
   const table = ['| Key | Flag | Type | Meaning |', '| --- | --- | --- | --- |', ...rows].join('\n')
   if (process.env.PRINT_SETTINGS !== undefined) console.log(table)
   assert.ok(
-    textOf('docs/reference/agent.md').includes(table),
+    textOf('docs/guide/agent.md').includes(table),
     'PRINT_SETTINGS=1 prints the table that belongs there',
   )
 })

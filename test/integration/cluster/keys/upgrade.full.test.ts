@@ -1,4 +1,4 @@
-/** The steps of docs/reference/upgrading.md and docs/guide/security.md, for a cluster without keys. */
+/** The steps of CHANGELOG.md and docs/guide/security.md, for a cluster without keys. */
 import assert from 'node:assert/strict'
 import { fork } from 'node:child_process'
 import { type TestContext, test } from 'node:test'

@@ -33,6 +33,6 @@ export function undescribedEvents(page: string): string[] {
 
 export function earlierReleases(page: string): string[] {
   return (page.match(/\b(Folkmoot|members? (of|up to)|version) \d\.\d+/g) ?? []).map(
-    (words) => `"${words}" belongs in docs/reference/upgrading.md`,
+    (words) => `"${words}" belongs in CHANGELOG.md`,
   )
 }
