@@ -59,6 +59,32 @@ for (const isReplaced of [false, true])
     )
   })
 
+// In about one history of four, the new holders list the frozen one some seconds before it lists them.
+for (const seed of [1, 2, 3, 4, 5, 6])
+  test(`saves no stale copy after all other holders were replaced, with seed ${seed}`, async (t) => {
+    const database = new Database()
+    const optionsOf = (name: string) =>
+      name === 'n1' ? undefined : { ...database.options(), idleTimeout: 10_000 }
+    const scene = await Scene.start(t, 4, optionsOf, { seed })
+    const [, a, b, c] = scene.nodes
+    await scene.callAll(a)
+    c.pause()
+    await scene.untilFailed(c, a)
+    const [caller] = await scene.sim.start(2)
+    await scene.sim.advance('1s')
+    await scene.stop(a, b)
+    for (const _ of [1, 2]) await scene.callAll(caller)
+    await scene.sim.advance('12s')
+    const saved = new Map(database)
+    c.resume()
+    await scene.sim.advance('20s')
+    assert.deepEqual(new Map(database), saved)
+    assert.deepEqual(
+      await scene.callAll(c),
+      KEYS.map((key) => Number(saved.get(key)) + 1),
+    )
+  })
+
 test('warns that stale copies may go unnoticed, if more than maxObjects keys have closed', async (t) => {
   const scene = await Scene.start(t, 2, () => ({ ...new Database().options(), maxObjects: 10 }))
   const [a, b] = scene.nodes

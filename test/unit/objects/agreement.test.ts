@@ -130,6 +130,23 @@ test('is fenced from its own pause until all have answered again, and forgets it
   assert.equal(agreement.isFenced, false)
 })
 
+test('stays fenced while a holder that it does not list has asked, for at most 10 s', () => {
+  const [listing, waiting] = [0, 1].map(() => {
+    const subject = new Subject(viewOf(SELF, B))
+    subject.answer(B)
+    subject.agreement.onPause(0)
+    subject.ask(C, 1, viewOf(SELF, C))
+    subject.agreement.onView(viewOf(SELF), true, 0)
+    subject.agreement.onTick(9_999)
+    assert.deepEqual([subject.agreement.isFenced, subject.agreement.awaited], [true, [C]])
+    return subject
+  })
+  listing.agreement.onView(viewOf(SELF, C), true, 9_999)
+  listing.answer(C)
+  waiting.agreement.onTick(10_000)
+  assert.deepEqual([listing.agreement.isFenced, waiting.agreement.isFenced], [false, false])
+})
+
 test('takes an invitation or a drop only for the question that it has last answered', () => {
   const subject = new Subject(viewOf(SELF, B))
   const { agreement } = subject
