@@ -14,8 +14,7 @@ import { FOLKMOOT_KEY, onLoopback, recipe, start, startProduction } from './prog
 
 const ROLLING_RESTARTS = IS_RELEASE ? 5 : 1
 const USERS = 20
-/** The example of the previous release reads its key from `CLUSTER_KEY`. */
-const SETTINGS = { ENVIRONMENT: 'production', FOLKMOOT_KEY, CLUSTER_KEY: FOLKMOOT_KEY }
+const SETTINGS = { ENVIRONMENT: 'production', FOLKMOOT_KEY }
 const code = recipe('fastify.mjs')
 
 /** The example of the previous release, on the library of that release. */
