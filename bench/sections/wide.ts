@@ -1,11 +1,9 @@
 /** Each feature through each interface, beside the cheapest of its alternatives. */
-import { existsSync } from 'node:fs'
 import { cpuByThread } from '../../test/support/processes/process-cost.ts'
 import { PREVIOUS_RELEASE } from '../../test/support/released.ts'
 import type { Context, SectionResult } from '../../test/support/report/report.ts'
 import { formatCell } from '../../test/support/report/statistics.ts'
 import { checkNames, FlagError } from '../../test/support/usage.ts'
-import { previousLibrary } from '../messaging/system.ts'
 import { REQUIREMENTS, type Requirement } from '../requirements.ts'
 import { type Entrant, entrantsOf, Schedule } from '../schedule.ts'
 import { type Fleet, startFleet } from '../wide/fleet.ts'
@@ -56,8 +54,6 @@ async function turnOf(fleet: Fleet, row: Row, isWarmUp: boolean, size: Context['
   }
 }
 
-const previousHas = (entry: string): boolean => existsSync(new URL(`${entry}.js`, previousLibrary()))
-
 class WideRun {
   readonly measured: Measured[] = []
   readonly #context: Context
@@ -93,7 +89,6 @@ class WideRun {
       for (const row of rows) {
         const entrants = []
         for (const { system, label } of this.#entrantsOf(row.peers)) {
-          if (system === 'previous' && row.via === 'objects' && !previousHas('objects')) continue
           const isCold = !fleets.has(label) || row.pauseMs !== undefined
           const fleet = fleets.get(label) ?? (await startFleet(system, row))
           fleets.set(label, fleet)

@@ -1,5 +1,4 @@
 /** Folkmoot with its default options. */
-import { createOnTrustedNetwork } from '../../../test/support/networks/trusted-network.ts'
 import { type Address, type Open, TIMEOUT_MS } from './client.ts'
 
 const KEY = Buffer.alloc(32, 9).toString('base64')
@@ -10,7 +9,8 @@ export const nameOf = (index: number): string => `web-${index}`
 export function links(security: 'plain' | 'keys'): Open {
   return async ({ index, ip, onRequest, onMessage }) => {
     const { PackedCluster } = await import('../../../test/support/measured/packed.ts')
-    const cluster = await createOnTrustedNetwork(PackedCluster, {
+    const cluster = await PackedCluster.create({
+      trustedNetwork: true,
       nodeName: nameOf(index),
       bind: `${ip}:0`,
       ...(security === 'keys' && { encryptionKeys: [KEY] }),

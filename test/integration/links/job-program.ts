@@ -4,7 +4,6 @@ import { appendFileSync } from 'node:fs'
 import type { Cluster, ClusterOptions } from 'folkmoot'
 import { SeededRandom } from '../../../src/util/random.ts'
 import { drawJob, type Job, JobApplication, WORKER_TAGS } from '../../support/jobs/application.ts'
-import { createOnTrustedNetwork } from '../../support/networks/trusted-network.ts'
 import { serveCalls } from '../../support/processes/child-process.ts'
 
 const MAX_JOB_MS = 1_000
@@ -18,7 +17,7 @@ let application: JobApplication
 const functions = {
   /** Returns the address of the member as `ip:port`. */
   async start(options: ClusterOptions, seeds: string[]): Promise<string> {
-    cluster = await createOnTrustedNetwork(library.Cluster, { ...options, ready: false })
+    cluster = await library.Cluster.create({ trustedNetwork: true, ...options, ready: false })
     cluster.on('handler-failed', () => undefined)
     application = new JobApplication(cluster, name, (entry) =>
       appendFileSync(journal, `${JSON.stringify(entry)}\n`),

@@ -19,7 +19,6 @@ test(`opens and moves objects beside a member of ${PREVIOUS_RELEASE}`, {
   const common = { bind: '127.0.0.1:0', threads: 'none', leavePropagateDelay: 10 } as const
   const old = await library.Cluster.create({ ...LOAD_TOLERANT, ...common, nodeName: 'old' })
   t.after(() => old.shutdown())
-  assert.throws(() => objects(old, 'counters'), { code: 'ERR_INVALID_ARGUMENT', message: /2\.0 or newer/ })
   const start = async (nodeName: string) => {
     const cluster = await tolerantMember(t, { ...common, nodeName, seeds: [addressOf(old)] })
     const counters = objects<{ count: number }, number>(cluster, 'counters', {

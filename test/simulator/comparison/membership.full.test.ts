@@ -23,7 +23,7 @@ const ROWS = [
 
 testSample(Object.fromEntries(ROWS.map((row) => [`membership/${row}`, 3])), {
   // Without these, a member that has slept learns late of a failure that the others have forgotten.
-  methods: ['onCompared(name, difference) {', '#checksResponses(name) {', 'onResumed(suspendedMs) {'],
+  methods: ['onCompared(name, difference) {', 'onRequest(row, from) {', 'onResumed(suspendedMs) {'],
   row: 'membership/calm/sleep',
   figure: 'seconds until right',
 })

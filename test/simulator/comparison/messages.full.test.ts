@@ -20,7 +20,7 @@ testSample(
     figure: 'unfinished drains',
   },
   {
-    methods: ['function resultOf(ofUntil, isLate, mayLackMessages) {'],
+    methods: ['function resultOf(hasFailed, isLate, mayLackMessages) {'],
     result: '"done"',
     row: CUT_OFF_ROW,
     figure: 'lost although the drain was done',

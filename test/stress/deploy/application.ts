@@ -4,7 +4,6 @@ import { existsSync } from 'node:fs'
 import { register } from 'node:module'
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import type * as Folkmoot from 'folkmoot'
-import { createOnTrustedNetwork } from '../../support/networks/trusted-network.ts'
 import { serveCalls } from '../../support/processes/child-process.ts'
 import type { Replacement } from '../../tools/mutations/hooks.ts'
 import { BACKLOG, ECHO, type Happening, NEWS } from './history.ts'
@@ -119,7 +118,8 @@ async function create(): Promise<void> {
   }
   record({ type: 'start', member, port, isShared: options.share !== undefined })
   if (isBusy) void work()
-  cluster = await createOnTrustedNetwork(folkmoot.Cluster, {
+  cluster = await folkmoot.Cluster.create({
+    trustedNetwork: true,
     ...options,
     nodeName: member,
     bind: `${ip}:${port}`,

@@ -8,7 +8,6 @@ import { readSync } from 'node:fs'
 import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises'
 import Fastify from 'fastify'
 import type { Message } from 'folkmoot'
-import { createOnTrustedNetwork } from '../../support/networks/trusted-network.ts'
 import { serveCalls } from '../../support/processes/child-process.ts'
 import { ownHeldBytes } from '../own-heap.ts'
 import {
@@ -57,7 +56,8 @@ let batch: Promise<void> | undefined
 process.on('uncaughtException', (error) => tally.observe('exit', false, () => `${name}: ${error.stack}`))
 
 const log = (line: string) => console.log(line)
-const cluster = await createOnTrustedNetwork(Cluster, {
+const cluster = await Cluster.create({
+  trustedNetwork: true,
   nodeName: name,
   bind: `${ip}:${port}`,
   // A paused process must stay a member, however long a busy machine takes to resume it.

@@ -3,7 +3,6 @@
 import { createInterface } from 'node:readline'
 import type { Cluster } from 'folkmoot'
 import { PackedCluster } from '../measured/packed.ts'
-import { createOnTrustedNetwork } from '../networks/trusted-network.ts'
 
 const FLUSH_INTERVAL_MS = 50
 const PAYLOAD = 'x'.repeat(32)
@@ -29,7 +28,8 @@ function flush(): void {
 async function start(name: string, ip: string, tags: string): Promise<void> {
   // A transport that is an object runs on the main thread.
   const threads = addresses.length === 1 && network === undefined ? 'per-actor' : 'none'
-  const member = await createOnTrustedNetwork(PackedCluster, {
+  const member = await PackedCluster.create({
+    trustedNetwork: true,
     nodeName: name,
     bind: `${ip}:7946`,
     threads,

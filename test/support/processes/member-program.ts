@@ -7,7 +7,6 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { inspect } from 'node:util'
 import type { Cluster, ClusterOptions, MemberPath, MemberStatus, Stats } from 'folkmoot'
 import type { Finding } from '../../../src/agent/commands/doctor.ts'
-import { createOnTrustedNetwork } from '../networks/trusted-network.ts'
 import { hang, work } from './busy-thread.ts'
 import { serveCalls, wallClock } from './child-process.ts'
 import { MemberHistory } from './member-history.ts'
@@ -108,7 +107,7 @@ const functions = {
     }
     const error = log('error')
     const logger = { debug: () => undefined, info: log('info'), warn: log('warn'), error }
-    const cluster = await createOnTrustedNetwork(library.Cluster, { ...options, logger })
+    const cluster = await library.Cluster.create({ trustedNetwork: true, ...options, logger })
     cluster.on('fatal', (reason) => error(`given up: ${reason.message}`))
     cluster.on('restarted', ({ actor, error: reason }) => error(`${actor} crashed: ${inspect(reason)}`))
     cluster.on('conflict-lost', (event) => error(inspect(event)))

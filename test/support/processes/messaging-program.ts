@@ -3,7 +3,6 @@
 import { readSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Cluster, ClusterOptions } from 'folkmoot'
-import { createOnTrustedNetwork } from '../networks/trusted-network.ts'
 import { serveCalls } from './child-process.ts'
 import { heldBytes } from './process-cost.ts'
 
@@ -21,7 +20,7 @@ const counts = { held: 0, worked: 0, received: 0, lost: 0, failures: 0 }
 const functions = {
   /** Returns the address of the member as `ip:port`. */
   async start(options: ClusterOptions, seeds: readonly string[]): Promise<string> {
-    cluster = await createOnTrustedNetwork(library.Cluster, { bind: '127.0.0.1:0', ...options })
+    cluster = await library.Cluster.create({ trustedNetwork: true, bind: '127.0.0.1:0', ...options })
     cluster.on('messages-lost', () => counts.lost++)
     cluster.on('member-failed', () => counts.failures++)
     cluster.subscribe('echo', ({ payload }) => payload)

@@ -194,8 +194,8 @@ export class SerfAgent extends Running implements TestMember {
   ) {
     const own = rpc === DEFAULT_RPC ? [] : [`-rpc-addr=${rpc}`]
     const bind = address === '' ? [] : [`-bind=${address}`]
-    // Serf and the previous release neither need nor accept the flag.
-    const trust = program === 'folkmoot' && namespace !== '' ? ['-trusted-network'] : []
+    // Serf neither needs nor accepts the flag.
+    const trust = program !== 'serf' && namespace !== '' ? ['-trusted-network'] : []
     super(program, ['agent', `-node=${name}`, ...bind, ...own, ...trust, ...flags], { env, namespace })
     this.program = program
     this.name = name

@@ -2,7 +2,6 @@
 
 import type { Cluster, ClusterOptions } from 'folkmoot'
 import { EventRecorder } from '../event-recorder.ts'
-import { createOnTrustedNetwork } from '../networks/trusted-network.ts'
 import { serveCalls } from '../processes/child-process.ts'
 import type { EventRecord } from '../simulated/event-rule.ts'
 
@@ -18,7 +17,7 @@ async function send(name: string, count: number): Promise<void> {
 const functions = {
   /** Returns the address. `event` is sent as soon as `create()` has resolved. */
   async start(options: ClusterOptions, event: string): Promise<string> {
-    cluster = await createOnTrustedNetwork(library.Cluster, options)
+    cluster = await library.Cluster.create({ trustedNetwork: true, ...options })
     cluster.on('fatal', (error) => console.error(error))
     const { name, address, port } = cluster.localMember()
     recorder = new EventRecorder(cluster, { process: name, add: (record) => records.push(record) })

@@ -18,13 +18,11 @@ export interface Deployment {
   generation: string
   /** The entry module of Folkmoot. Default: this build. */
   entry: string | undefined
-  /** The previous release refuses the option `trustedNetwork`. */
-  isPreviousRelease?: boolean
   eventsPerSecond: number
 }
 
 const [share, seed, port] = process.argv.slice(2)
-const { generation, entry, isPreviousRelease, eventsPerSecond }: Deployment = JSON.parse(
+const { generation, entry, eventsPerSecond }: Deployment = JSON.parse(
   readFileSync(join(share, 'deployment.json'), 'utf8'),
 )
 const specifier = entry === undefined ? 'folkmoot' : pathToFileURL(entry).href
@@ -42,7 +40,7 @@ const cluster = await Cluster.create({
   share,
   nodeName: 'web',
   bind: 'eth0',
-  ...(!isPreviousRelease && { trustedNetwork: true }),
+  trustedNetwork: true,
   seeds: [seed],
   tags: { role: 'web', http },
 })

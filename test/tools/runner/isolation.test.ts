@@ -182,7 +182,7 @@ test("fetches the previous release in the host's network before an isolated file
   fresh.write(
     'dist/test/support/released.js',
     `import { appendFileSync, readlinkSync } from 'node:fs'
-    export const PREVIOUS_RELEASE = "1.3.0"
+    export const PREVIOUS_RELEASE = "2.0.0"
     export const releasedFolder = (name = 'release') =>
       appendFileSync('journal', JSON.stringify({ name, network: readlinkSync('/proc/self/ns/net') }) + '\\n')`,
   )
@@ -202,6 +202,6 @@ test('finds what the real files need', { skip: withoutLinux }, () => {
 })
 
 test('isolates the integration files of the previous release too', () => {
-  assert.ok(needsIsolation('1.3.0: integration/links/direct.test.js'))
-  assert.ok(!needsIsolation('1.3.0: simulator/links/jobs.test.js'))
+  assert.ok(needsIsolation('2.0.0: integration/links/direct.test.js'))
+  assert.ok(!needsIsolation('2.0.0: simulator/links/jobs.test.js'))
 })

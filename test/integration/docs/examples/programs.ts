@@ -80,8 +80,7 @@ export function startServer(t: TestContext, env: Record<string, string>, namespa
 
 /** Instances of the service in "Going to production". */
 export function startProduction(t: TestContext, count: number, lastCode?: string): Promise<Instance[]> {
-  // The example of the previous release reads its key from `CLUSTER_KEY`.
-  const env = { ENVIRONMENT: 'production', FOLKMOOT_KEY, CLUSTER_KEY: FOLKMOOT_KEY, DRAIN_DELAY_MS: '0' }
+  const env = { ENVIRONMENT: 'production', FOLKMOOT_KEY, DRAIN_DELAY_MS: '0' }
   return startInstances(t, 'web', {
     count,
     code: recipe('fastify.mjs'),

@@ -88,7 +88,7 @@ export async function assertReloads(
     )
   const eventsPerSecond = EVENTS_PER_SECOND / (processes + 1)
 
-  deploy({ generation: 'old', entry: from, isPreviousRelease: from !== undefined, eventsPerSecond })
+  deploy({ generation: 'old', entry: from, eventsPerSecond })
   const reload = await start(inNamespace(host.namespace), [directory, seed])
   const all = [`agent ${agentHost.ip} alive`, `gateway ${seed} alive`, `web ${host.ip} alive`]
   await listsExactly(agent, ...all)
