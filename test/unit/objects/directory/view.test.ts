@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { hashOf, View } from '../../../src/objects/view.ts'
+import { hashOf, View } from '../../../../src/objects/directory/view.ts'
 
 const IDS = ['17 web-1', '4294967295 web 2', '3 웹-3']
 const ownersOf = ({ candidates }: View, keys: string[]) =>

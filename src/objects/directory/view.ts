@@ -6,7 +6,7 @@
  * change of the view looks up the owners of all objects.
  */
 import { createHash } from 'node:crypto'
-import type { Subscriber } from '../links/types.ts'
+import type { Subscriber } from '../../links/types.ts'
 
 export function idOf({ name, process }: Subscriber): string {
   return `${process} ${name}`

@@ -23,9 +23,9 @@
  * Processes that do not list each other can both open a key. A holder answers again after each change of
  * its view and each pause, so the owner finds both copies when they meet.
  */
-import { BoundedMap } from '../util/bounded-map.ts'
+import { BoundedMap } from '../../util/bounded-map.ts'
+import type { Answer, ListedCopy, Question, RuleMessage } from '../protocol.ts'
 import { type Copy, MissingHolders, resolveConflict } from './conflicts.ts'
-import type { Answer, ListedCopy, Question, RuleMessage } from './protocol.ts'
 import { Candidates, View } from './view.ts'
 
 /** A page is read in one turn of the event loop. */

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type Copy, resolveConflict } from '../../../src/objects/conflicts.ts'
+import { type Copy, resolveConflict } from '../../../../src/objects/directory/conflicts.ts'
 
 const HOLDERS = 4
 const live = (since: number, side: number): Copy => ({ holder: `${since}`, since, side, isTrace: false })

@@ -2,10 +2,11 @@
  * Sends closed entries to the owners that have invited them. Each owner gets one batch at a time, so the
  * entries that close meanwhile form the next one.
  */
+
+import type { Entry } from '../entries.ts'
+import type { MovedEntry } from '../protocol.ts'
 import type { Agreement } from './agreement.ts'
 import type { Channel, Outcome } from './channel.ts'
-import type { Entry } from './entries.ts'
-import type { MovedEntry } from './protocol.ts'
 
 /** A batch ends with the entry that exceeds this. */
 const MAX_BATCH_BYTES = 2 ** 19

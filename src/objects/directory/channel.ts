@@ -4,12 +4,12 @@
  * A broken link says nothing about a request, so each part is repeated until its receiver has responded
  * or has left the view. The receiver recognizes a repeated part by its number.
  */
-import type { ObjectHooks } from '../cluster/object-hooks.ts'
-import type { Message } from '../links/types.ts'
-import { backoffDelay } from '../util/backoff.ts'
-import { BoundedMap } from '../util/bounded-map.ts'
-import { type Control, parseControl, RETRY_MS } from './protocol.ts'
-import { MAX_STATE_BYTES } from './states.ts'
+import type { ObjectHooks } from '../../cluster/object-hooks.ts'
+import type { Message } from '../../links/types.ts'
+import { backoffDelay } from '../../util/backoff.ts'
+import { BoundedMap } from '../../util/bounded-map.ts'
+import { type Control, parseControl, RETRY_MS } from '../protocol.ts'
+import { MAX_STATE_BYTES } from '../states.ts'
 import { idOf, processOf } from './view.ts'
 
 const PART_BYTES = 2 ** 20

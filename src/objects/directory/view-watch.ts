@@ -1,9 +1,9 @@
 /** Follows the holders of a kind through `subscribers()`. */
-import type { Cluster } from '../cluster/cluster.ts'
-import type { MemberFilter } from '../cluster/event-types.ts'
-import { INTERNALS } from '../cluster/internals.ts'
-import type { Subscribers } from '../links/types.ts'
-import type { Topics } from './protocol.ts'
+import type { Cluster } from '../../cluster/cluster.ts'
+import type { MemberFilter } from '../../cluster/event-types.ts'
+import { INTERNALS } from '../../cluster/internals.ts'
+import type { Subscribers } from '../../links/types.ts'
+import type { Topics } from '../protocol.ts'
 import { idOf, processOf, View } from './view.ts'
 
 const JOIN_RETRY_MS = 1_000

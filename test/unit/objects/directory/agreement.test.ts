@@ -1,10 +1,10 @@
 /** The rule by itself, for orders of messages that a simulation rarely has. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Agreement } from '../../../src/objects/agreement.ts'
-import { type Copy, MAX_MISSING_MS } from '../../../src/objects/conflicts.ts'
-import type { Answer, ListedCopy, RuleMessage } from '../../../src/objects/protocol.ts'
-import { hashOf, View } from '../../../src/objects/view.ts'
+import { Agreement } from '../../../../src/objects/directory/agreement.ts'
+import { type Copy, MAX_MISSING_MS } from '../../../../src/objects/directory/conflicts.ts'
+import { hashOf, View } from '../../../../src/objects/directory/view.ts'
+import type { Answer, ListedCopy, RuleMessage } from '../../../../src/objects/protocol.ts'
 
 const [SELF, B, C] = ['1 a', '2 b', '3 c']
 const viewOf = (...ids: string[]) => new View(ids, ids)

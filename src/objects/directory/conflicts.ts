@@ -4,8 +4,8 @@
  * The newer copy may have closed by then. So while a holder is missing, a key that closes without a state
  * leaves a trace, which moves and is listed like any copy.
  */
-import { BoundedMap } from '../util/bounded-map.ts'
-import type { MissingHolder } from './protocol.ts'
+import { BoundedMap } from '../../util/bounded-map.ts'
+import type { MissingHolder } from '../protocol.ts'
 
 /** As long as members try to reconnect to a failed one by default. */
 export const MAX_MISSING_MS = 86_400_000
