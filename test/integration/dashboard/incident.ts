@@ -24,7 +24,18 @@ export function simulateIncident(webs = 2): SimulatedCluster {
     },
   ]
   sim.presences.set('online', { size: 1_204, unreachable: ['db-2'] })
-  const counts = { holders: 3, open: 12_480, kept: 52, maxObjects: 100_000, waiting: 7, hung: 1, unsaved: 0 }
+  const counts = {
+    holders: 3,
+    open: 12_480,
+    kept: 52,
+    maxObjects: 100_000,
+    waiting: 7,
+    hung: 1,
+    unsaved: 0,
+    failedWrites: 0,
+    overdueAlarms: 0,
+    trouble: undefined,
+  }
   sim.kinds.set('documents', { summary: () => ({ isHolder: true, ...counts }) })
   return sim
 }
