@@ -22,7 +22,7 @@ export function isExposed({ bindIp, encryptionKeys, keyringFile, trustedNetwork 
 export function exposureAdvice(trust: string): string {
   return (
     'For a cluster of several hosts, run `folkmoot keygen` once, and set FOLKMOOT_KEY to its output for every member. ' +
-    `To upgrade a cluster without keys, or if everyone who can reach this host may read and send everything, add ${trust}`
+    `If everyone who can reach this host may read and send everything, add ${trust}`
   )
 }
 

@@ -11,7 +11,7 @@ import { startPeer } from './peer.ts'
 
 const KEY = Buffer.alloc(32, 1).toString('base64')
 const NO_KEY =
-  /^==> Without an encryption key.*127\.0\.0\.1.*folkmoot keygen.*FOLKMOOT_KEY.*upgrade.*-trusted-network$/m
+  /^==> Without an encryption key.*127\.0\.0\.1.*folkmoot keygen.*FOLKMOOT_KEY.*-trusted-network$/m
 const NO_TOKEN = /^==> Anyone who can reach \S+ would control this agent.*rpc_auth.*-trusted-network$/m
 const VALID = /^==> The configuration is valid\n$/
 

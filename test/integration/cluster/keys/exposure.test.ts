@@ -27,10 +27,7 @@ describe('on two hosts', { skip: withoutNamespaces }, () => {
     const { namespace } = new VirtualNetwork(t).add()
     const service = start(t, FIRST, { args: ['one'], namespace })
     await service.exits(1)
-    assert.match(
-      service.output(),
-      /127\.0\.0\.1.*folkmoot keygen.*FOLKMOOT_KEY.*upgrade.*trustedNetwork: true/,
-    )
+    assert.match(service.output(), /127\.0\.0\.1.*folkmoot keygen.*FOLKMOOT_KEY.*trustedNetwork: true/)
   })
 
   test('keygen, one variable and a seed make a cluster, which a stranger cannot join', async (t) => {

@@ -1,4 +1,4 @@
-/** A peer whose `hello` lacks a base feature is refused. */
+/** A peer whose `hello` lacks a base feature violates the protocol. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { BASE_FEATURES } from '../../../../src/links/frames/hello.ts'
@@ -10,21 +10,19 @@ test('announces the features that the previous release reads', () => {
 
 for (const bit of [1, 2, 8, 16, 32, 64, 128, 256, 512, 1_024])
   test(`a request to a member without the feature ${bit} fails with the cause`, async () => {
-    const refused = new Set<string>()
-    const { a, b, world } = new Script({ peerTooOld: (name) => refused.add(name) })
+    const { a, b, world } = new Script()
     b.hello = { features: BASE_FEATURES - bit }
     const failure = assert.rejects(a.request('b', 't', ''), {
       reason: 'unreachable',
       mayHaveRun: false,
-      message: /it runs Folkmoot 1\.1 or older/,
+      message: /has not announced the base features/,
     })
     await world.run(30_000)
     await failure
-    assert.deepEqual([...refused], ['b'])
   })
 
 test('accepts a member with a feature of a later release', async () => {
-  const { b, request } = new Script({ peerTooOld: assert.fail })
+  const { b, request } = new Script()
   b.hello = { features: BASE_FEATURES + 2 ** 20 }
   await request()
   assert.equal(b.link.take(), 'request t')
