@@ -55,8 +55,8 @@ function fileBesideThis(name: string, isWanted: boolean): string | undefined {
 }
 
 /** Undefined in a bundle, which lacks this file. */
-export function streamCheckFile(): string | undefined {
-  const file = fileBesideThis('handler-stream-check', true)
+export function callHandlerFile(): string | undefined {
+  const file = fileBesideThis('call-handler', true)
   return file !== undefined && existsSync(file) ? file : undefined
 }
 

@@ -147,17 +147,15 @@ test('explains a response that cannot leave its thread, also without stream: tru
     await assert.rejects(one.request('two', 'stream', Uint8Array.of(kind), PATIENT), /can only return data/)
 })
 
-test('passes on a DOMException that a handler throws, or names it as a possible cause', async (t) => {
+test('passes on a DOMException that a handler throws', async (t) => {
   const [one, two] = await localPair(t)
   two.handle('message', 'stream', { module, export: 'stream' })
-  // Node.js 20 delivers each DOMException of a thread as an empty object.
-  const losesMessage = structuredClone(new DOMException('text')).message === undefined
   for (const [kind, message] of [
     [11, /the query took too long/],
     [12, /generate.* could not be cloned/s],
   ] as const)
     await assert.rejects(one.request('two', 'stream', Uint8Array.of(kind), PATIENT), (error: Error) => {
-      assert.match(error.message, losesMessage ? /has thrown a DOMException/ : message)
+      assert.match(error.message, message)
       assert.notEqual(Object(error.cause).code, 'ERR_INVALID_ARGUMENT')
       return true
     })
@@ -199,9 +197,9 @@ test('rejects an invalid topic and a second handler of a topic', async (t) => {
   assert.throws(() => one.handle('message', 'topic', { module }), InvalidArgument)
 })
 
-test('an iterable also fails without the file of the check, as in a bundle', async (t) => {
+test('an iterable also fails without the file that calls the handler, as in a bundle', async (t) => {
   const folder = folderOf(t)
-  const filter = (path: string) => !path.includes('handler-stream-check')
+  const filter = (path: string) => !path.includes('call-handler')
   for (const path of ['lib', 'package.json'])
     cpSync(join(checkout, path), join(folder, path), { recursive: true, filter })
   symlinkSync(join(checkout, 'node_modules'), join(folder, 'node_modules'))

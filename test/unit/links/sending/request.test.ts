@@ -64,9 +64,9 @@ test('rejects invalid arguments, and sends nothing', async () => {
   assert.equal(b.stats['links.requests.received'], 1)
 })
 
-test('returns the message and the code of a thrown error, but not its stack', async () => {
+test('returns the message, the code and the stack of a thrown error, but no other field', async () => {
   const { world, a, b, result } = await pair()
-  b.subscribe('throw', function secretFunction() {
+  b.subscribe('throw', function failingFunction() {
     throw Object.assign(new Error('no such key'), { code: 'ENOKEY', secret: 1 })
   })
   const error = await world.outcome(a.request('b', 'throw'))
@@ -77,7 +77,9 @@ test('returns the message and the code of a thrown error, but not its stack', as
   assert.equal(error.topic, 'throw')
   assert.equal(error.cause?.message, 'no such key')
   assert.deepEqual({ ...error.cause }, { code: 'ENOKEY' })
-  assert.doesNotMatch(`${error.stack}${error.cause?.stack}`, /secretFunction/)
+  assert.match(String(error.cause?.stack), /failingFunction/)
+  // Frameworks pass these on to HTTP clients.
+  assert.doesNotMatch(`${error.message}${error.stack}${JSON.stringify(error)}`, /failingFunction/)
   const values = [() => 7n, () => new Uint8Array(16 * MiB + 1), () => Promise.reject(Object.create(null))]
   for (const [i, handler] of values.entries()) {
     b.subscribe(`invalid ${i}`, handler)
@@ -87,7 +89,7 @@ test('returns the message and the code of a thrown error, but not its stack', as
     b.failures.map(([topic, reason]) => `${topic} ${reason}`),
     ['throw threw', 'invalid 0 threw', 'invalid 1 threw', 'invalid 2 threw'],
   )
-  assert.match(Object(b.failures[0][2]).stack, /secretFunction/)
+  assert.match(Object(b.failures[0][2]).stack, /failingFunction/)
 })
 
 test('reports no failure for a handler that stops because its request was aborted', async () => {

@@ -1,0 +1,126 @@
+/** What a caller gets of the error of a handler in another process. */
+import assert from 'node:assert/strict'
+import { fork } from 'node:child_process'
+import { type TestContext, test } from 'node:test'
+import type { Cluster, RemoteError, RequestFailed } from 'folkmoot'
+import { addressOf, LOAD_TOLERANT } from '../../support/local.ts'
+import { Calls, kill, killAtExit } from '../../support/processes/child-process.ts'
+import { PREVIOUS_RELEASE, releasedLibrary, withoutReleased } from '../../support/released.ts'
+import { DATA } from './failing-handlers.ts'
+import type { FailingFunctions } from './failing-program.ts'
+import { PATIENT } from './members.ts'
+
+const OPTIONS = { ...LOAD_TOLERANT, bind: '127.0.0.1:0', threads: 'none' } as const
+
+async function startCaller(t: TestContext, library = 'folkmoot'): Promise<Cluster> {
+  const loaded: typeof import('folkmoot') = await import(library)
+  const cluster = await loaded.Cluster.create({ ...OPTIONS, nodeName: 'caller' })
+  t.after(() => cluster.shutdown())
+  return cluster
+}
+
+async function startProcess(
+  t: TestContext,
+  caller: Cluster,
+  nodeName: string,
+  { library = 'folkmoot', ...options }: { library?: string; messagingMemoryLimit?: number } = {},
+): Promise<void> {
+  const child = fork(new URL('./failing-program.js', import.meta.url), [library], {
+    serialization: 'advanced',
+  })
+  killAtExit(child)
+  t.after(() => kill(child))
+  const calls = new Calls<FailingFunctions>(child, nodeName)
+  await calls.ready
+  await calls.call('start', { ...OPTIONS, ...options, nodeName, seeds: [addressOf(caller)] })
+  await caller.waitFor({ name: nodeName }, 1)
+}
+
+async function causeOf(call: Promise<unknown>): Promise<RemoteError> {
+  const { reason, cause, message } = await call.then(
+    () => assert.fail('the call has succeeded'),
+    (error: RequestFailed) => error,
+  )
+  assert.equal(reason, 'threw', message)
+  return cause ?? assert.fail('there is no cause')
+}
+
+function fieldsOf({ name, message, code, data }: RemoteError): object {
+  return { name, message, code, data }
+}
+
+const REFUSAL = { name: 'TooLow', message: 'the bid is too low', code: 409, data: DATA }
+
+test("a cause has the name, the stack and the data of the handler's error", async (t) => {
+  const caller = await startCaller(t)
+  await startProcess(t, caller, 'worker')
+  const calls: Record<string, (kind: string) => Promise<unknown>> = {
+    request: (kind) => caller.request('worker', 'bid', kind, PATIENT),
+    job: (kind) => caller.requestAny('bid', kind, PATIENT),
+    'request to a thread': (kind) => caller.request('worker', 'thread', kind, PATIENT),
+    'stream from a thread': (kind) => caller.request('worker', 'thread', kind, { ...PATIENT, stream: true }),
+    async stream(kind) {
+      const parts = await caller.requestAny('parts', kind, { ...PATIENT, stream: true })
+      assert.equal((await parts.next()).value.text(), 'first')
+      await parts.next()
+    },
+  }
+  for (const [title, call] of Object.entries(calls))
+    await t.test(title, async () => {
+      const bug = await causeOf(call('bug'))
+      assert.equal(bug.name, 'TypeError')
+      assert.match(String(bug.stack), /^TypeError: Cannot read.*\n {4}at priceOfTopBid .*failing-handlers/)
+      assert.deepEqual(fieldsOf(await causeOf(call('refusal'))), REFUSAL)
+      assert.equal((await causeOf(call('14000'))).data, 'x'.repeat(14_000))
+      for (const [kind, reason] of [
+        ['16000', 'an error can have at most 15000 bytes'],
+        ['function', 'data.retry is a function'],
+      ]) {
+        const message = `${REFUSAL.message} (its data was not sent: ${reason})`
+        assert.deepEqual(fieldsOf(await causeOf(call(kind))), { ...REFUSAL, message, data: undefined })
+      }
+    })
+
+  await t.test('a cause that is thrown again crosses a second link unchanged', async () => {
+    await startProcess(t, caller, 'gateway')
+    for (const kind of ['bug', 'refusal', 'long', 'function', '14900']) {
+      const direct = await causeOf(caller.request('worker', 'bid', kind, PATIENT))
+      const relayed = await causeOf(caller.request('gateway', 'relay', kind, PATIENT))
+      assert.deepEqual(fieldsOf(relayed), fieldsOf(direct))
+      // Lower frames depend on the path that the request has taken to its handler.
+      assert.deepEqual(relayed.stack?.split('\n', 2), direct.stack?.split('\n', 2))
+    }
+  })
+})
+
+test('a burst of large errors does not break the link', async (t) => {
+  const caller = await startCaller(t)
+  await startProcess(t, caller, 'worker', { messagingMemoryLimit: 64 * 2 ** 20 })
+  const call = () => causeOf(caller.request('worker', 'bid', '14000', PATIENT))
+  await call()
+  for (const { data } of await Promise.all(Array.from({ length: 4_000 }, call)))
+    assert.equal(String(data).length, 14_000)
+})
+
+test(`a caller of ${PREVIOUS_RELEASE} gets the message and the code`, {
+  skip: withoutReleased,
+}, async (t) => {
+  const caller = await startCaller(t, releasedLibrary())
+  await startProcess(t, caller, 'worker')
+  const call = (kind: string) => causeOf(caller.request('worker', 'bid', kind, PATIENT))
+  for (const kind of ['refusal', '14900']) {
+    const { message, code } = await call(kind)
+    assert.deepEqual([message, code], [REFUSAL.message, REFUSAL.code])
+  }
+  assert.match((await call('long')).message, /^한\\n한/)
+})
+
+test(`a handler in ${PREVIOUS_RELEASE} sends the message and the code`, {
+  skip: withoutReleased,
+}, async (t) => {
+  const caller = await startCaller(t)
+  await startProcess(t, caller, 'worker', { library: releasedLibrary() })
+  const cause = await causeOf(caller.request('worker', 'bid', 'refusal', PATIENT))
+  assert.deepEqual(fieldsOf(cause), { ...REFUSAL, name: 'Error', data: undefined })
+  assert.equal(cause.stack, `Error: ${REFUSAL.message}`)
+})

@@ -1,0 +1,29 @@
+/** A member whose handlers throw. The argument is the build of Folkmoot. */
+import type { ClusterOptions } from 'folkmoot'
+import { serveCalls } from '../../support/processes/child-process.ts'
+import { placeBid } from './failing-handlers.ts'
+
+const { Cluster }: typeof import('folkmoot') = await import(process.argv[2])
+
+const functions = {
+  async start(options: ClusterOptions): Promise<void> {
+    const cluster = await Cluster.create(options)
+    cluster.on('handler-failed', () => undefined)
+    cluster.subscribe('bid', placeBid)
+    cluster.subscribe('parts', async function* (message) {
+      yield 'first'
+      yield placeBid(message)
+    })
+    cluster.subscribe('relay', ({ payload }) =>
+      cluster
+        .request('worker', 'bid', payload, { timeout: 60_000 })
+        .catch(({ cause }) => Promise.reject(cause)),
+    )
+    const module = new URL('./failing-handlers.js', import.meta.url)
+    await cluster.handle('message', 'thread', { module, export: 'placeBid' }).ready
+  },
+}
+
+export type FailingFunctions = typeof functions
+
+serveCalls(functions)
