@@ -6,8 +6,8 @@
 import type { RemoteError } from '../../errors/links.ts'
 import { jsonOf } from '../../mail/sendable.ts'
 import { messageOf } from '../../util/error-text.ts'
-import { OBJECT_REFUSAL_CODE } from '../../util/objects-topic.ts'
 import { printable } from '../../util/printable.ts'
+import { REFUSAL_CODE } from './protocol.ts'
 
 /** A caller reads no more of the payload. Both ends must agree on it. */
 const MAX_PAYLOAD_BYTES = 16_000
@@ -34,7 +34,7 @@ export function setOriginalPayload(clone: object, payload: string): void {
 
 /** Whether an object's holder sends the caller elsewhere. That is frequent, and no failure of a handler. */
 export function isObjectRefusal(error: unknown): boolean {
-  return fieldOf(error, 'code') === OBJECT_REFUSAL_CODE
+  return fieldOf(error, 'code') === REFUSAL_CODE
 }
 
 /** `error` is any thrown value. If its `data` cannot be sent, the message says why. */

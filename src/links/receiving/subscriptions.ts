@@ -32,6 +32,12 @@ const MAX_OVERDUE_SENDERS = 4_096
  */
 export const OWN_QUEUE = Symbol('ownQueue')
 
+/**
+ * Marks a subscription whose handler passes each call on to one of many handlers of the application, which
+ * it traces by itself. More of its calls may run at once, and an error with `REFUSAL_CODE` is no failure.
+ */
+export const DISPATCHER = Symbol('dispatcher')
+
 class Topic extends TopicSubscribers {
   /** Shared by all subscriptions of the topic, since publishers learn only of topics. */
   ready = Promise.resolve()
@@ -45,6 +51,7 @@ class Topic extends TopicSubscribers {
 interface Settings extends Selection {
   readonly concurrency: number
   readonly hasOwnQueue: boolean
+  readonly isDispatcher?: boolean
   readonly borrows?: boolean
 }
 
@@ -113,6 +120,10 @@ export class Subscriptions implements HandlerTable {
     return topic?.forRequest
   }
 
+  hasDispatcher(topic: string): boolean {
+    return this.#topics.get(topic)?.forRequest?.[0].isDispatcher ?? false
+  }
+
   borrows(topic: string): boolean {
     return this.#hasBorrowed && this.#topics.get(topic)?.borrows === true
   }
@@ -141,6 +152,7 @@ export class Subscriptions implements HandlerTable {
       prefix,
       concurrency,
       hasOwnQueue: OWN_QUEUE in options,
+      isDispatcher: DISPATCHER in options,
       borrows: BORROWS_PAYLOADS in options,
     }
     const subscription = this.#add('subscribe', name, handler, settings)
@@ -224,7 +236,7 @@ export class Subscriptions implements HandlerTable {
     if (known === undefined && this.#topics.size >= MAX_TOPICS)
       throw new InvalidArgument(`${call}: a process can have at most ${MAX_TOPICS} topics`)
     const topic = known ?? new Topic()
-    const { concurrency, hasOwnQueue, subject, prefix } = settings
+    const { concurrency, hasOwnQueue, isDispatcher = false, subject, prefix } = settings
     const order = ++this.#lastOrder
     // A spread would put the later fields into a second object.
     const entry: Entry = {
@@ -232,6 +244,7 @@ export class Subscriptions implements HandlerTable {
       load: undefined,
       concurrency,
       hasOwnQueue,
+      isDispatcher,
       isClosed: false,
       order,
       subject,

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { runInNewContext } from 'node:vm'
 import type { RemoteError } from '../../../../src/errors/links.ts'
 import { readError, writeError } from '../../../../src/links/frames/error-payload.ts'
-import { OBJECT_REFUSAL_CODE } from '../../../../src/util/objects-topic.ts'
+import { REFUSAL_CODE } from '../../../../src/links/frames/protocol.ts'
 
 const cross = (error: unknown): RemoteError => readError(Buffer.from(writeError(error)))
 const errorWith = (fields: object, message = 'no'): Error => Object.assign(new Error(message), fields)
@@ -73,5 +73,5 @@ test("escapes a peer's name and frames, and reads at most 30 frames", () => {
 })
 
 test('the refusal of an object has no stack', () => {
-  assert.equal(cross(errorWith({ code: OBJECT_REFUSAL_CODE })).stack, 'Error: no')
+  assert.equal(cross(errorWith({ code: REFUSAL_CODE })).stack, 'Error: no')
 })

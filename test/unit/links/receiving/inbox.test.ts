@@ -31,6 +31,7 @@ function receiving(concurrency = Number.POSITIVE_INFINITY, changes: Partial<Link
     size: 1,
     countOf: () => subscribers.length,
     takesRequests: () => true,
+    hasDispatcher: () => false,
     borrows: () => true,
     subscribersOf: () => (subscribers.length > 0 ? subscribers : undefined),
     subscribers: () => subscribers,
