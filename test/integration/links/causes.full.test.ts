@@ -95,10 +95,11 @@ test("a cause has the name, the stack and the data of the handler's error", asyn
 
 test('a burst of large errors does not break the link', async (t) => {
   const caller = await startCaller(t)
-  await startProcess(t, caller, 'worker', { messagingMemoryLimit: 64 * 2 ** 20 })
-  const call = () => causeOf(caller.request('worker', 'bid', '14000', PATIENT))
-  await call()
-  for (const { data } of await Promise.all(Array.from({ length: 4_000 }, call)))
+  await startProcess(t, caller, 'worker', { messagingMemoryLimit: 32 * 2 ** 20 })
+  await causeOf(caller.request('worker', 'bid', 'bug', PATIENT))
+  const options = { ...PATIENT, headers: { count: '1000' } }
+  const call = () => causeOf(caller.request('worker', 'together', '14000', options))
+  for (const { data } of await Promise.all(Array.from({ length: 1_000 }, call)))
     assert.equal(String(data).length, 14_000)
 })
 

@@ -19,6 +19,14 @@ const functions = {
         .request('worker', 'bid', payload, { timeout: 60_000 })
         .catch(({ cause }) => Promise.reject(cause)),
     )
+    const waiting: (() => void)[] = []
+    // Like an outage of a database, the last request makes all of them fail at once.
+    cluster.subscribe('together', async (message) => {
+      await new Promise<void>((resolve) => {
+        if (waiting.push(resolve) === Number(message.headers.count)) for (const release of waiting) release()
+      })
+      return placeBid(message)
+    })
     const module = new URL('./failing-handlers.js', import.meta.url)
     await cluster.handle('message', 'thread', { module, export: 'placeBid' }).ready
   },
