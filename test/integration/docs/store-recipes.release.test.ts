@@ -43,20 +43,28 @@ async function succeeds(program: Running, port: number): Promise<void> {
 }
 
 describe('recipes', { concurrency: 2 }, () => {
-  test('an HTTP service is in the catalog of Consul', { skip: without('consul') }, async (t) => {
+  test('an HTTP service is in the catalog of Consul, also after its restart', {
+    skip: without('consul'),
+  }, async (t) => {
     const server = await ConsulAgent.start(t)
     const env = { CONSUL_HTTP_ADDR: `${server.ip}:8500` }
     const program = start(t, 'shop.mjs', ['web-1', `${freshIp()}:8311`, `${server.ip}:8301`], env)
     await program.prints('web-1 is registered')
     assert.deepEqual(await server.passing('shop'), ['web-1'])
+    await server.server.kill()
+    server.server.restart()
+    await server.isReady()
+    await eventually('the service', async () => (await server.passing('shop')).includes('web-1'))
     program.child.kill('SIGTERM')
     assert.equal(await program.ended(), 0, program.output)
     assert.equal(await server.health('web-1'), 'absent')
   })
 
-  test('members find each other through etcd', { skip: without('etcd') }, async (t) => {
-    const { url } = await EtcdServer.start(t)
+  test('members find each other through etcd, after its restart', { skip: without('etcd') }, async (t) => {
+    const { url, server } = await EtcdServer.start(t)
     await start(t, 'member.mjs', ['one', url]).prints('one sees 1')
+    await server.kill()
+    server.restart()
     const two = start(t, 'member.mjs', ['two', url])
     await two.prints('two sees 2')
     two.child.kill('SIGTERM')
@@ -105,11 +113,16 @@ describe('recipes', { concurrency: 2 }, () => {
     await succeeds(program, port)
   })
 
-  test('a changed setting reaches all members, and outlives them', { skip: WITHOUT_POSTGRES }, async (t) => {
-    const env = { DATABASE_URL: (await PostgresServer.start(t)).url() }
+  test('a changed setting reaches all members after a restart of the database, and outlives them', {
+    skip: WITHOUT_POSTGRES,
+  }, async (t) => {
+    const server = await PostgresServer.start(t)
+    const env = { DATABASE_URL: server.url() }
     await sql(env.DATABASE_URL, 'CREATE TABLE settings (key text PRIMARY KEY, value text)')
     const one = start(t, 'settings.mjs', ['one'], env)
     const seed = await eventually('its address', () => /127\.0\.0\.1:\d+/.exec(one.output)?.[0])
+    await server.crash()
+    await server.restart()
     await startBystanders(t, seed)
     const two = start(t, 'settings.mjs', ['two', seed, 'color', 'green'], env)
     for (const program of [one, two]) await program.prints("{ color: 'green' }")
