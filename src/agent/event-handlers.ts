@@ -9,6 +9,7 @@
  *           --> exit status, output --> log, response to a query
  */
 
+import { decodeText } from '../util/bytes.ts'
 import { messageOf } from '../util/error-text.ts'
 import { printable } from '../util/printable.ts'
 import { formatIp } from '../wire/address.ts'
@@ -208,10 +209,7 @@ class RunQueue {
     )
     calm()
     environment.took(handler, environment.now() - startedAt)
-    environment.log(
-      'DEBUG',
-      `agent: Event '${event.kind}' script output: ${new TextDecoder().decode(output)}`,
-    )
+    environment.log('DEBUG', `agent: Event '${event.kind}' script output: ${decodeText(output)}`)
     if (failure !== '') environment.log('ERR', `agent: Error invoking script '${name}': ${failure}`)
     else if (event.kind === 'query' && output.length > 0) {
       await event.respond(output).catch((error: unknown) => {

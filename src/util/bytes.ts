@@ -6,7 +6,7 @@
 /** One array for the whole thread, so it must never be transferred or given to an application. */
 export const EMPTY = new Uint8Array(0)
 
-const UTF8 = new TextDecoder()
+const UTF8 = new TextDecoder('utf-8', { ignoreBOM: true })
 
 // memberlist does not limit the length of names, but V8 limits the number of arguments.
 const MAX_ARGUMENTS = 4096
@@ -61,6 +61,11 @@ export function isEqualRange(
   // Names such as web-1 and web-2 differ at the end, so the comparison starts there.
   for (let i = aEnd - 1, j = bEnd - 1; i >= aStart; i--, j--) if (a[i] !== b[j]) return false
   return true
+}
+
+/** Unlike a default TextDecoder, it keeps a leading U+FEFF, which is a part of a user's text. */
+export function decodeText(bytes: Uint8Array): string {
+  return UTF8.decode(bytes)
 }
 
 /** Decodes bytes that may be in shared memory, which TextDecoder does not accept. */

@@ -2,6 +2,7 @@
  * Rate-limits warnings that could repeat forever: one per subject, and by default 20 in total, in any
  * 10 minutes.
  */
+import { decodeText } from './bytes.ts'
 import type { Counters } from './counters.ts'
 import { Throttle } from './rate-limits.ts'
 
@@ -127,5 +128,5 @@ export function staleKeyring(keyringFile: string): string {
 
 function labelText(label: Uint8Array): string {
   // JSON quotes the label, so that a label from the network cannot add lines to the log.
-  return label.length === 0 ? 'no label' : `label ${JSON.stringify(new TextDecoder().decode(label))}`
+  return label.length === 0 ? 'no label' : `label ${JSON.stringify(decodeText(label))}`
 }

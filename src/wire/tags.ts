@@ -1,5 +1,6 @@
 /** Tags, which Serf encodes in the meta of a member. */
 
+import { decodeText } from '../util/bytes.ts'
 import { Malformed, Reader } from './msgpack/reader.ts'
 import { Writer } from './msgpack/writer.ts'
 
@@ -58,13 +59,12 @@ export function encodeTags(tags: Record<string, string>, protocolVersion: number
  */
 export function decodeTags(meta: Uint8Array): Record<string, string> {
   const tags: Record<string, string> = Object.create(null)
-  const decoder = new TextDecoder()
   if (meta[0] !== TAGS_MAGIC_BYTE) {
-    tags.role = decoder.decode(meta)
+    tags.role = decodeText(meta)
     return tags
   }
   const reader = new Reader().reset(meta, 1)
-  const text = () => decoder.decode(reader.rawView())
+  const text = () => decodeText(reader.rawView())
   try {
     for (let left = reader.map(); left > 0; left--) {
       const name = text()

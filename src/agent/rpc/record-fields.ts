@@ -3,10 +3,10 @@
  * A missing field is zero. Integers may arrive as doubles, and strings as bytes or vice versa,
  * since their meaning is unambiguous. Other types are rejected.
  */
+import { decodeText } from '../../util/bytes.ts'
 import { RpcMalformed } from './reader.ts'
 
 const ENCODER = new TextEncoder()
-const DECODER = new TextDecoder()
 
 export const U64_MAX = 2n ** 64n - 1n
 
@@ -74,7 +74,7 @@ export function fieldsOf(record: unknown, order: readonly string[]): ReadonlyMap
 export function textFrom(name: string, value: unknown): string {
   if (typeof value === 'string') return value
   if (value === undefined || value === null) return ''
-  if (value instanceof Uint8Array) return DECODER.decode(value)
+  if (value instanceof Uint8Array) return decodeText(value)
   throw refused(name, 'text')
 }
 

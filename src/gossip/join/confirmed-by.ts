@@ -2,7 +2,9 @@
  * The option `confirmedBy`. In a mixed cluster, members without an admission rule accept newcomers
  * that others reject, so the first member that responds proves nothing about the others.
  */
+
 import type { ResolvedAddress } from '../../mail/mail.ts'
+import { decodeText } from '../../util/bytes.ts'
 import { formatIp } from '../../wire/address.ts'
 import { decodeTags, hasTagValue } from '../../wire/tags.ts'
 import type { GossipContext } from '../context.ts'
@@ -20,7 +22,7 @@ export function requiredMembers({ members, self, settings }: GossipContext): Req
   const matching: RequiredMember[] = []
   for (let row = 0; row < members.rowCount; row++) {
     if (row === self.row || !members.isUsed(row) || members.state[row] !== NODE_STATE.alive) continue
-    if (name !== undefined && new TextDecoder().decode(members.name(row)) !== name) continue
+    if (name !== undefined && decodeText(members.name(row)) !== name) continue
     const memberTags = wanted.length === 0 ? {} : decodeTags(members.meta(row).slice())
     if (!wanted.every(([tag, value]) => hasTagValue(memberTags, tag, value))) continue
     const address = { ip: formatIp(members.address(row)), port: members.port[row] }

@@ -4,6 +4,7 @@ import type { Doubt, Refusal } from '../../errors/joins.ts'
 import type { LocalNode } from '../../mail/local-node.ts'
 import type { ResolvedAddress } from '../../mail/mail.ts'
 import type { Settings } from '../../options/options.ts'
+import { decodeText } from '../../util/bytes.ts'
 import { formatAddress } from '../../wire/address.ts'
 import type { PeerEntry } from '../table/own-entry.ts'
 
@@ -65,7 +66,7 @@ export function isNameTaken({ peers }: JoinEvidence, { contestedBy }: LocalNode)
 }
 
 export function nameTaken({ name }: LocalNode, address: string): JoinResult & { kind: 'refused' } {
-  const ours = JSON.stringify(new TextDecoder().decode(name))
+  const ours = JSON.stringify(decodeText(name))
   return { kind: 'refused', reason: 'name', detail: `our name ${ours} is taken by the member at ${address}` }
 }
 

@@ -17,7 +17,7 @@
 import type { AdmitRules, Candidate } from '../../options/admission.ts'
 import { isValidName } from '../../options/admission.ts'
 import { BoundedMap } from '../../util/bounded-map.ts'
-import { toLatin } from '../../util/bytes.ts'
+import { decodeText, toLatin } from '../../util/bytes.ts'
 import { messageOf } from '../../util/error-text.ts'
 import { Throttle, TokenBucket } from '../../util/rate-limits.ts'
 import { formatIp, parseIp } from '../../wire/address.ts'
@@ -156,7 +156,7 @@ export class Admission {
 export function candidateOf(claim: Claim): Candidate {
   const { bytes, nodeStart, nodeEnd, metaStart, metaEnd, versionsStart } = claim
   return {
-    name: new TextDecoder().decode(bytes.subarray(nodeStart, nodeEnd)),
+    name: decodeText(bytes.subarray(nodeStart, nodeEnd)),
     address: formatIp(bytes, addressStart(claim), claim.addressEnd),
     port: claim.port,
     tags: decodeTags(bytes.slice(metaStart, metaEnd)),

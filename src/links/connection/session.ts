@@ -133,7 +133,10 @@ function lengthPrefix(length: number): Uint8Array {
   return prefix
 }
 
-/** One end has a name from its options, and the other from the wire, where it has been UTF-8. */
+/**
+ * One end has a name from its options, and the other from the wire, where it has been UTF-8. The previous
+ * release omits a leading U+FEFF here, and both ends must agree.
+ */
 function asDecoded(name: string): string {
   return Buffer.from(name)
     .toString()

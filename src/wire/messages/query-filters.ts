@@ -1,5 +1,6 @@
 /** The filters of a query, which select its recipients. Each is a type byte and a msgpack value. */
 
+import { decodeText } from '../../util/bytes.ts'
 import { Malformed, Reader } from '../msgpack/reader.ts'
 import { Writer } from '../msgpack/writer.ts'
 import { indexesOf, keysOf, recordReader, TAG_FILTER } from './fields.ts'
@@ -11,7 +12,6 @@ const KIND = { names: 0, tag: 1 } as const
 const MAX_FILTERS = 256
 const MAX_NAMES = 4_096
 
-const UTF8 = new TextDecoder()
 const READER = new Reader()
 const { Expr, Tag } = keysOf(TAG_FILTER)
 const TAG_FIELDS = recordReader(TAG_FILTER)
@@ -89,5 +89,5 @@ function readTagFilter(reader: Reader): Filter {
 }
 
 function text(reader: Reader): string {
-  return UTF8.decode(reader.rawView())
+  return decodeText(reader.rawView())
 }

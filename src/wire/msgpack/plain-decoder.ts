@@ -5,6 +5,7 @@
  */
 import { type Options, Unpackr } from 'msgpackr'
 import { EMPTY } from '../../util/bytes.ts'
+import { dropsMarks, type MarkedString, markedStringAt, withSecondMarks } from './byte-order-marks.ts'
 import { Malformed, Scanner, TOO_DEEP } from './scanner.ts'
 
 /** The levels of arrays and maps in a value. msgpackr decodes them by recursion. */
@@ -22,11 +23,14 @@ const UNKNOWN_EXTENSION = new Malformed('an extension that is no timestamp')
 const TIMESTAMP = 0xff
 
 class PlainScanner extends Scanner {
+  /** The strings of the last value that begin with U+FEFF. */
+  readonly markedStrings: MarkedString[] = []
   #decodedBytes = 0
 
   /** The length of the value at the start of the bytes. Throws unless it may be decoded. */
   lengthOfFirst(bytes: Uint8Array): number {
     this.#decodedBytes = 0
+    if (this.markedStrings.length > 0) this.markedStrings.length = 0
     try {
       // The values inside the innermost array or map are one level deeper.
       this.reset(bytes).skip(MAX_LEVELS + 1)
@@ -51,6 +55,8 @@ class PlainScanner extends Scanner {
     const isBinary = tag >= 0xc4 && tag <= 0xc6
     this.#decodedBytes += isArrayOrMap || isBinary || isExtension ? OBJECT_BYTES : PRIMITIVE_BYTES
     if (this.#decodedBytes > MAX_DECODED_BYTES) throw new RangeError(TOO_MANY_VALUES)
+    const marked = markedStringAt(this.bytes, this.at)
+    if (marked !== undefined) this.markedStrings.push(marked)
     return super.skipOne()
   }
 }
@@ -73,12 +79,18 @@ export class PlainDecoder {
   /** Throws unless the bytes are exactly one plain value. */
   decode(bytes: Uint8Array): unknown {
     scanner.lengthOfFirst(bytes)
-    return this.#unpackr.unpack(bytes)
+    return this.#unpackScanned(bytes)
   }
 
   /** Decodes the value at the start of the bytes. */
   decodeFirst(bytes: Uint8Array): { value: unknown; length: number } {
     const packed = bytes.subarray(0, scanner.lengthOfFirst(bytes))
-    return { value: this.#unpackr.unpack(packed), length: packed.length }
+    return { value: this.#unpackScanned(packed), length: packed.length }
+  }
+
+  #unpackScanned(bytes: Uint8Array): unknown {
+    const { markedStrings } = scanner
+    const losesMarks = markedStrings.length > 0 && dropsMarks((sample) => this.#unpackr.unpack(sample))
+    return this.#unpackr.unpack(losesMarks ? withSecondMarks(bytes, markedStrings) : bytes)
   }
 }

@@ -174,3 +174,15 @@ test('logs a broadcast that is too large for other servers', async () => {
   const isLogged = async () => /socket.io: a message was not sent/.test(String(await one.call('log')))
   await eventually('a warning', isLogged)
 })
+
+test('keeps the byte order mark of a long string', async (t) => {
+  const { one, two, clients, received } = await scene(t)
+  const csv = `\ufeff${'이름;도시\n'.repeat(20)}`
+  clients[1].socket.on('export', (respond) => respond({ [csv]: csv }))
+  assert.deepEqual(await one.call('emitWithAck', { to: 'bob' }, 'export'), [{ [csv]: csv }])
+
+  await one.call('socketsJoin', { to: 'bob' }, csv)
+  await one.call('emit', { to: csv }, [csv, Buffer.of(1)])
+  assert.deepEqual(await received(), [[], [[csv, Buffer.of(1)]], []])
+  assert.ok((await two.call('fetchSockets', { to: 'bob' }))[0].rooms.includes(csv))
+})

@@ -13,7 +13,9 @@ import type { AdapterChoice, SocketIoFunctions } from '../../support/programs/so
 const PROGRAM = join(import.meta.dirname, '../../support/programs/socket-io-server.js')
 
 export async function startServer(t: Scope, options: ClusterOptions, adapterOptions: AdapterChoice = {}) {
-  const child = fork(PROGRAM, [], { serialization: 'advanced' })
+  // The package decodes without msgpackr's native part, which only a checkout has.
+  const env = { ...process.env, MSGPACKR_NATIVE_ACCELERATION_DISABLED: 'true' }
+  const child = fork(PROGRAM, [], { serialization: 'advanced', env })
   killAtExit(child)
   t.after(() => kill(child))
   const calls = new Calls<SocketIoFunctions>(child, String(options.nodeName))

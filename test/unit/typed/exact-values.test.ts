@@ -121,7 +121,7 @@ test('MessagePack keeps dates, and JSON does not', () => {
   assert.deepEqual([survives(msgpack, new Date(5)), survives(JSON_CODEC, new Date(5))], [true, false])
 })
 
-test('leaves an invalid date, and text that begins with a byte order mark, to the full check of MessagePack', () => {
-  for (const value of [new Date(Number.NaN), '\ufeffa', { '\ufeffa': 1 }])
+test('leaves an invalid date and a lone surrogate to the full check of MessagePack', () => {
+  for (const value of [new Date(Number.NaN), '\ud800', { '\ud800': 1 }])
     assert.equal(survives(msgpack, value), false)
 })

@@ -99,3 +99,16 @@ test('counts each kind of object as four other values', () => {
   for (const item of [[0x7f], [0xa0], [0xc3], [0xe0]]) assertWithinLimits(repeated(item, 2 ** 22 - 4))
   assert.throws(() => assertWithinLimits(repeated([0x7f], 2 ** 22 - 3)), /too many values/)
 })
+
+test('keeps the leading byte order marks of a string of any length', () => {
+  const decoder = new PlainDecoder({ mapsAsObjects: true })
+  for (const length of [...Array(300).keys(), 70_000])
+    for (const marks of ['\ufeff', '\ufeff\ufeff']) {
+      const marked = marks + 'x'.repeat(length)
+      const value = [marked, { [marked]: `한${marked}` }, Buffer.from(marked), marked, 'last']
+      const packed = Buffer.from(msgpack.encode(value))
+      assert.deepEqual(decoder.decode(packed), value)
+      assert.deepEqual(decoder.decodeFirst(join(packed, [1, 2, 3])), { value, length: packed.length })
+    }
+  assert.throws(() => decoder.decode(join(Buffer.from(msgpack.encode(`\ufeff${'x'.repeat(70)}`)), [1])))
+})
