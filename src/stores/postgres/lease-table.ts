@@ -194,7 +194,7 @@ export class LeaseTable {
         for (const lease of leases) lease.onSent?.()
       },
       create: this.#name.creation,
-      missingKeyWarning: this.#name.missingKeyWarning,
+      damageWarning: this.#name.missingKeyWarning,
     })
   }
 }
