@@ -15,7 +15,10 @@ import type { Scope } from './programs.ts'
 const VERSIONS = '/usr/lib/postgresql'
 const PGBOUNCER = '/usr/sbin/pgbouncer'
 /** Only the role `guarded` needs a password. */
-const ACCESS = 'host all guarded 127.0.0.0/8 scram-sha-256\nhost all all 127.0.0.0/8 trust\n'
+const ACCESS = `host all guarded 127.0.0.0/8 scram-sha-256
+host all all 127.0.0.0/8 trust
+host replication all 127.0.0.0/8 trust
+`
 const newest = existsSync(VERSIONS) ? Math.max(...readdirSync(VERSIONS).map(Number)) : 0
 const programOf = (name: string) => join(VERSIONS, String(newest), 'bin', name)
 
@@ -63,14 +66,28 @@ export class PostgresServer {
     return server
   }
 
+  /** Starts a read-only streaming replica. After its `crash()`, it lags until its `restart()`. */
+  async replica(t: Scope): Promise<PostgresServer> {
+    const replica = new PostgresServer(t, await freePort('127.0.0.1'))
+    const flags = ['-d', this.url(), '-D', 'data', '--write-recovery-conf', '--checkpoint=fast', '--no-sync']
+    await promisify(execFile)(programOf('pg_basebackup'), flags, replica.#options)
+    await replica.restart()
+    return replica
+  }
+
+  /** Makes a replica a primary, with the changes that it has received. */
+  async promote(): Promise<void> {
+    await sql(this.url(), 'SELECT pg_promote()')
+  }
+
   url(database = 'postgres', user = 'postgres'): string {
     return `postgres://${user}@${this.ip}:${this.port}/${database}`
   }
 
-  /** Creates an empty database, and returns its name. */
-  async database(): Promise<string> {
+  /** Creates an empty database, and returns its name. `clauses` are those of CREATE DATABASE. */
+  async database(clauses = ''): Promise<string> {
     const name = `test_${++this.#databases}`
-    await sql(this.url(), `CREATE DATABASE ${name}`)
+    await sql(this.url(), `CREATE DATABASE ${name} ${clauses}`)
     return name
   }
 
@@ -84,9 +101,13 @@ export class PostgresServer {
     if (this.#postmaster !== undefined) await quit(this.#postmaster)
   }
 
-  async restart(): Promise<void> {
+  /** `more` has settings for this run, such as `synchronous_commit=off`. */
+  async restart(...more: string[]): Promise<void> {
     const address = ['-h', this.ip, '-p', String(this.port), '-k', '']
-    const settings = ['-c', 'fsync=off', '-c', 'shared_buffers=16MB', '-c', 'max_connections=200']
+    const settings = ['fsync=off', 'shared_buffers=16MB', 'max_connections=200', ...more].flatMap((one) => [
+      '-c',
+      one,
+    ])
     this.#postmaster = this.#spawn(programOf('postgres'), ['-D', 'data', ...address, ...settings])
     await this.#responds(this.url())
   }

@@ -17,15 +17,19 @@ export interface Relay {
   responseBytes: number
   /** The connections of clients that are open. */
   connections: number
+  /** Closes the open connections, also the silent ones, so that their clients need not wait for a timeout. */
+  reset(): void
+  /** Leads new connections to another server, as after a failover. The open ones remain. */
+  switchTo(serverUrl: string): void
 }
 
 /** `delayMs` is added to each round trip. */
 export async function relayTo(t: Scope, serverUrl: string, delayMs = 0): Promise<Relay> {
   const url = new URL(serverUrl)
-  const target = { host: url.hostname, port: Number(url.port), noDelay: true }
+  let target = new URL(serverUrl)
   const sockets = new Set<Socket>()
   const server = createServer({ noDelay: true }, (near) => {
-    const far = connect(target)
+    const far = connect({ host: target.hostname, port: Number(target.port), noDelay: true })
     relay.connections += 1
     near.on('close', () => relay.connections--)
     let isSilent = false
@@ -55,7 +59,7 @@ export async function relayTo(t: Scope, serverUrl: string, delayMs = 0): Promise
   await once(server.listen(0, '127.0.0.1'), 'listening')
   t.after(() => {
     server.close()
-    for (const socket of sockets) socket.destroy()
+    relay.reset()
   })
   const address = server.address()
   url.host = `127.0.0.1:${typeof address === 'object' ? address?.port : 0}`
@@ -66,6 +70,13 @@ export async function relayTo(t: Scope, serverUrl: string, delayMs = 0): Promise
     delayOf: () => delayMs,
     responseBytes: 0,
     connections: 0,
+    reset() {
+      for (const socket of sockets) socket.destroy()
+      sockets.clear()
+    },
+    switchTo(otherUrl) {
+      target = new URL(otherUrl)
+    },
   }
   return relay
 }
