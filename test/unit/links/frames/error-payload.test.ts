@@ -75,3 +75,17 @@ test("escapes a peer's name and frames, and reads at most 30 frames", () => {
 test('the refusal of an object has no stack', () => {
   assert.equal(cross(errorWith({ code: REFUSAL_CODE })).stack, 'Error: no')
 })
+
+test('has only the fields that the error had', () => {
+  assert.deepEqual({ ...cross(new TypeError('no')) }, {})
+  assert.equal(cross(new Error('no')).name, 'Error')
+  for (const code of ['ENOKEY', 409]) assert.deepEqual({ ...cross(errorWith({ code })) }, { code })
+  for (const thrown of ['no', errorWith({ stack: 'no frames' })])
+    assert.equal(cross(thrown).stack, 'Error: no')
+})
+
+test('cuts a long message between characters, and before the reason for missing data', () => {
+  assert.equal(cross(new Error('x'.repeat(2_000))).message, 'x'.repeat(1_000))
+  assert.equal(cross(new Error(`x${'😀'.repeat(600)}`)).message, `x${'😀'.repeat(499)}`)
+  assert.match(cross(errorWith({ data: 1n }, 'x'.repeat(2_000))).message, /x \(its data .* a bigint\)$/)
+})
