@@ -96,6 +96,9 @@ export class Dispatch implements Actor<ToDispatch> {
       case 'leaving':
         this.#memberFiles.onLeave()
         break
+      case 'peer-met':
+        this.#memberFiles.onPeerMet()
+        break
       case 'file':
         this.#files.onFinished(mail.operationId, mail.outcome)
         break

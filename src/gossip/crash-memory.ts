@@ -6,13 +6,16 @@
  *     f64 incarnation | f64 member clock | f64 event clock | f64 query clock | tags | keys | verify
  *     tags            u16 length plus one (0: never written) | meta in wire format
  *     keys            u16 count plus one (0: never changed)  | u8 length and bytes of each
+ *                     The last 16 bytes of their room, unless the keys need them: a hash of the
+ *                     option from which the keys were changed (zeros: unknown)
  *     verify          u8: 0 if never changed; else 4, plus 1 for incoming and 2 for outgoing
  *
  * Every gossip turn writes the four numbers. No atomics are needed, since nothing reads them while
  * gossip runs.
  */
 import type { Verification } from '../mail/commands.ts'
-import { MAX_KEYS } from '../wire/framing/keyring.ts'
+import { isEqual } from '../util/bytes.ts'
+import { hashOfKeys, MAX_KEYS } from '../wire/framing/keyring.ts'
 import { MAX_TAGS_BYTES } from '../wire/tags.ts'
 
 const CLOCK_SLOTS = 4
@@ -20,7 +23,10 @@ const MAX_KEY_BYTES = 32
 const TAGS_OFFSET = CLOCK_SLOTS * 8
 const KEYS_OFFSET = TAGS_OFFSET + 2 + MAX_TAGS_BYTES
 const VERIFY_OFFSET = KEYS_OFFSET + 2 + MAX_KEYS * (1 + MAX_KEY_BYTES)
+export const OPTION_HASH_BYTES = 16
+/** The processes of a share exchange this memory, so its size is part of their protocol. */
 const TOTAL_BYTES = VERIFY_OFFSET + 1
+const OPTION_HASH_OFFSET = VERIFY_OFFSET - OPTION_HASH_BYTES
 
 /** The state at the end of gossip's last turn. */
 export interface SavedState {
@@ -34,12 +40,26 @@ export interface SavedState {
   meta: Uint8Array | undefined
   /** The keys, the primary first; undefined if unchanged since startup. */
   keys: Uint8Array[] | undefined
+  /** The hash of the option from which the keys were changed; undefined if that is unknown. */
+  keysOption: Uint8Array | undefined
   /** Whether packets must be encrypted; undefined if unchanged since startup. */
   verify: Verification | undefined
 }
 
 export function newCrashMemory(): SharedArrayBuffer {
   return new SharedArrayBuffer(TOTAL_BYTES)
+}
+
+export function hashOfOption(option: readonly Uint8Array[]): Uint8Array {
+  return hashOfKeys(option).subarray(0, OPTION_HASH_BYTES)
+}
+
+/**
+ * Whether the option has changed after the saved keys, as in a process that takes a share over with a
+ * new secret. An option without keys never wins, as beside a keyring file.
+ */
+export function isOptionNewer(option: readonly Uint8Array[], { keysOption }: SavedState): boolean {
+  return option.length > 0 && keysOption !== undefined && !isEqual(keysOption, hashOfOption(option))
 }
 
 export class CrashMemory {
@@ -68,7 +88,9 @@ export class CrashMemory {
     this.#view.setUint16(TAGS_OFFSET, meta.length + 1)
   }
 
-  saveKeys(keys: readonly Uint8Array[]): void {
+  saveKeys(keys: readonly Uint8Array[], keysOption?: Uint8Array): void {
+    this.#bytes.fill(0, KEYS_OFFSET + 2, VERIFY_OFFSET)
+    if (keysOption !== undefined) this.#bytes.set(keysOption, OPTION_HASH_OFFSET)
     let at = KEYS_OFFSET + 2
     for (const key of keys) {
       this.#bytes[at] = key.length
@@ -88,10 +110,17 @@ export class CrashMemory {
     const meta =
       metaLength === 0 ? undefined : this.#bytes.slice(TAGS_OFFSET + 2, TAGS_OFFSET + 2 + metaLength - 1)
     const keys = this.#recalledKeys()
+    const keysOption = keys && this.#recalledOption(keys)
     const flags = this.#bytes[VERIFY_OFFSET]
     const verify: Verification | undefined =
       flags === 0 ? undefined : { verifyIncoming: (flags & 1) > 0, verifyOutgoing: (flags & 2) > 0 }
-    return { incarnation, memberTime, eventTime, queryTime, meta, keys, verify }
+    return { incarnation, memberTime, eventTime, queryTime, meta, keys, keysOption, verify }
+  }
+
+  #recalledOption(keys: readonly Uint8Array[]): Uint8Array | undefined {
+    const keysEnd = keys.reduce((end, key) => end + 1 + key.length, KEYS_OFFSET + 2)
+    const hash = this.#bytes.slice(OPTION_HASH_OFFSET, VERIFY_OFFSET)
+    return keysEnd <= OPTION_HASH_OFFSET && hash.some((byte) => byte !== 0) ? hash : undefined
   }
 
   #recalledKeys(): Uint8Array[] | undefined {

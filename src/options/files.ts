@@ -16,8 +16,8 @@ export interface FileOptions {
    */
   rejoinAfterLeave?: boolean | undefined
   /**
-   * A file that persists the tags, as a JSON object of strings. It overrides `tags`, unless that
-   * option has changed since the previous start. `setTags()` writes it before broadcasting.
+   * A file that persists the tags, as a JSON object of strings. It overrides `tags`, except for
+   * the tags whose option has changed since the previous start. `setTags()` writes it before broadcasting.
    */
   tagsFile?: string | undefined
   /**
@@ -30,6 +30,10 @@ export interface FileOptions {
 
 /** An empty path stands for no file. */
 export type FileSettings = Completed<FileOptions>
+
+export function hasFiles({ snapshotPath, tagsFile, keyringFile }: FileSettings): boolean {
+  return snapshotPath + tagsFile + keyringFile !== ''
+}
 
 /** Checks the paths, and that no two files share one, since they would overwrite each other. */
 export function validateFiles(options: FileOptions): FileSettings {

@@ -93,7 +93,7 @@ export class SimulatedDisk {
       if (operation.type === 'append')
         this.#append(operation, Math.floor(share * (operation.bytes.length + 1)))
       else if (operation.type === 'replace' && share < 0.5) this.#do(operation)
-      if (operation.type !== 'read') break
+      if (operation.type === 'append' || operation.type === 'replace') break
     }
     for (const inFlight of this.#inFlight) inFlight.isLost = true
     this.#inFlight = []
@@ -117,7 +117,7 @@ export class SimulatedDisk {
 
   #write(operation: WriteOperation): FileOutcome {
     const { type, path, bytes } = operation
-    const isNew = type === 'replace' || !this.#files.has(path)
+    const isNew = type !== 'append' || !this.#files.has(path)
     if (this.mode === 'read-only' || (this.mode === 'no-new-files' && isNew)) {
       return { ok: false, code: 'EROFS', message: `read-only: ${path}` }
     }
@@ -129,7 +129,7 @@ export class SimulatedDisk {
       return { ok: false, code: 'ENOSPC', message: `no space left: ${path}` }
     }
     if (type === 'replace') this.write(path, bytes)
-    else this.#append(operation, bytes.length)
+    if (type === 'append') this.#append(operation, bytes.length)
     return { ok: true, bytes: EMPTY }
   }
 

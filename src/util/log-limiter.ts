@@ -123,7 +123,7 @@ export class FramingWarnings {
 
 /** A hint for a member that was down during a key rotation. */
 export function staleKeyring(keyringFile: string): string {
-  return `The local keys are from ${keyringFile}: if this member missed a rotation, write the new key there`
+  return `The local keys are from ${keyringFile}, unless encryptionKeys or FOLKMOOT_KEY has changed: if this member missed a rotation, write the new key there`
 }
 
 function labelText(label: Uint8Array): string {

@@ -64,6 +64,8 @@ export class DiskFiles {
         return this.#append(operation)
       case 'replace':
         return this.#replace(operation)
+      case 'check-writable':
+        return checkWritable(operation)
     }
   }
 
@@ -110,6 +112,32 @@ export class DiskFiles {
     this.#open.delete(path)
     await handle?.close().catch(() => undefined)
   }
+}
+
+/** Takes the first steps of a replacement, and undoes them. */
+async function checkWritable({
+  path,
+  bytes,
+  mode,
+}: Extract<FileOperation, { type: 'check-writable' }>): Promise<Uint8Array> {
+  const target = await realpath(path).catch(() => path)
+  const temporary = `${target}.new`
+  const openInPlace = async () => (await open(target, 'r+')).close()
+  await unlink(temporary).catch(() => undefined)
+  try {
+    await writeNew(temporary, bytes, mode)
+  } catch (error) {
+    if (!CANNOT_CREATE_CODES.includes(codeOf(error)) || !(await isThere(target))) throw error
+    await openInPlace()
+    return EMPTY
+  } finally {
+    await unlink(temporary).catch(() => undefined)
+  }
+  // A file that is mounted read-only can be neither replaced nor overwritten.
+  await openInPlace().catch((error: unknown) => {
+    if (codeOf(error) === 'EROFS') throw error
+  })
+  return EMPTY
 }
 
 /**

@@ -15,13 +15,14 @@ export function crashMemoryOf(bytes: Uint8Array): { memory: CrashMemory; buffer:
 }
 
 export function memberStateOf(replica: Replica, self: Self, seeds: string[]): MemberState {
-  const { meta, keys, verify, ...clocks } = crashMemoryOf(replica.memory).memory.recall()
+  const { meta, keys, keysOption, verify, ...clocks } = crashMemoryOf(replica.memory).memory.recall()
   return {
     ...clocks,
     self,
     tags: { ...decodeTags(meta ?? new Uint8Array(0)) },
     overrides: replica.overrides,
     ...(keys !== undefined && { keys: keys.map((key) => [...key]) }),
+    ...(keysOption !== undefined && { keysOption: [...keysOption] }),
     ...(verify !== undefined && { verify }),
     seeds,
     processes: replica.processes,
@@ -32,7 +33,8 @@ export function replicaOf(state: MemberState): Replica {
   const { memory, buffer } = crashMemoryOf(new Uint8Array(0))
   memory.saveNumbers(state.incarnation, state.memberTime, state.eventTime, state.queryTime)
   memory.saveTags(encodeTags(state.tags, MIN_TAGS_PROTOCOL))
-  if (state.keys !== undefined) memory.saveKeys(state.keys.map((key) => Uint8Array.from(key)))
+  const keys = state.keys?.map((key) => Uint8Array.from(key))
+  if (keys !== undefined) memory.saveKeys(keys, state.keysOption && Uint8Array.from(state.keysOption))
   if (state.verify !== undefined) memory.saveVerification(state.verify)
   return { memory: buffer.slice(), overrides: state.overrides, processes: state.processes }
 }

@@ -27,6 +27,7 @@ export function replyWhileWaiting(command: Command, settings: Settings): Reply<u
     case 'leave':
     case 'tell-tags':
       return ok({ told: 0 })
+    case 'confirm-start':
     case 'sync':
     case 'keep-tags':
     case 'flush-events':

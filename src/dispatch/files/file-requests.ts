@@ -47,6 +47,10 @@ export class FileRequests {
     this.#run({ type: 'replace', operationId: this.#next(), path, bytes, mode }, onOutcome)
   }
 
+  checkWritable(path: string, bytes: Uint8Array, mode: number, onOutcome: OnOutcome): void {
+    this.#run({ type: 'check-writable', operationId: this.#next(), path, bytes, mode }, onOutcome)
+  }
+
   /** Handles the result of an operation. */
   onFinished(id: number, outcome: FileOutcome): void {
     const onOutcome = this.#pending.get(id)

@@ -82,6 +82,10 @@ export class Snapshot implements TimedComponent {
   /** A large file is not compacted before this time. */
   #replaceAt = Number.NEGATIVE_INFINITY
   #isLeaving = false
+  /** Undefined unless lines are kept back: see `hold`. */
+  #heldUntil: 'release' | 'event' | undefined
+  /** Whether events were passed on while their lines were kept back. */
+  #hasHeldEvents = false
   #onSynced: (() => void)[] = []
   /** When to retry after a disk error; otherwise `Infinity`. */
   wakeAt = Number.POSITIVE_INFINITY
@@ -111,6 +115,23 @@ export class Snapshot implements TimedComponent {
   }
 
   /**
+   * Writes nothing until `release` or `leave`, since the start can still fail. Events do not wait
+   * meanwhile, because the application gets them only afterwards. If it listens already, pass `event`:
+   * the first user event or query then ends the hold too.
+   */
+  hold(until: 'release' | 'event'): void {
+    this.#heldUntil = until
+  }
+
+  /** Calls `done` when the application may get the events so far. */
+  release(done: () => void): void {
+    this.#heldUntil = undefined
+    if (this.#hasHeldEvents) return this.sync(done)
+    this.#writeNext()
+    done()
+  }
+
+  /**
    * Records packed events. Returns the last line with a new event or query time, or 0. The events
    * must not be delivered until this line is written.
    */
@@ -121,6 +142,8 @@ export class Snapshot implements TimedComponent {
       const clock = CLOCK_OF[reader.kind]
       if (clock !== undefined && this.#addTime(clock, reader.lamportTime)) last = this.#lines
     }
+    if (last > 0 && this.#heldUntil === 'event') this.#heldUntil = undefined
+    if (last > 0 && this.#heldUntil === 'release') this.#hasHeldEvents = true
     this.#writeNext()
     return last
   }
@@ -142,6 +165,7 @@ export class Snapshot implements TimedComponent {
   leave(): void {
     if (this.#isLeaving) return
     this.#isLeaving = true
+    this.#heldUntil = undefined
     const { event, query } = this.#content.clocks
     if (this.#leaves === 'forget') this.#content.clear()
     this.#addLines('leave\n')
@@ -227,6 +251,7 @@ export class Snapshot implements TimedComponent {
   /** Starts the next operation if one is needed and none is running. */
   #writeNext(): void {
     if (this.#isBusy) return
+    if (this.#heldUntil !== undefined) return this.#endWaits()
     if (this.wakeAt !== Number.POSITIVE_INFINITY) return this.#dropPending()
     if (!this.#isComplete || this.#isLong) return this.#replace()
     if (this.#pending !== '' || this.#onSynced.length > 0) this.#append()
@@ -326,6 +351,10 @@ export class Snapshot implements TimedComponent {
   /** Nothing waits for a failing disk. The content is in memory, and the next attempt writes it. */
   #dropPending(): void {
     this.#pending = ''
+    this.#endWaits()
+  }
+
+  #endWaits(): void {
     this.#services.onWritten(this.#lines)
     for (const done of this.#onSynced.splice(0)) done()
   }

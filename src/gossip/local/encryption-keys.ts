@@ -7,11 +7,13 @@
  */
 
 import type { ToGossip } from '../../mail/mail.ts'
+import { isEqual } from '../../util/bytes.ts'
 import { showWarning } from '../../util/log-limiter.ts'
 import type { Gauges } from '../../util/metric-names.ts'
 import { exposesKey } from '../../wire/messages/key-messages.ts'
 import { isLoopback, scopeOf } from '../../wire/networks.ts'
 import type { GossipContext } from '../context.ts'
+import { hashOfOption, isOptionNewer } from '../crash-memory.ts'
 import type { GossipEnvironment } from '../environment.ts'
 
 export type KeyMail = Extract<ToGossip, { type: 'keyring' | 'keyring-set' }>
@@ -19,6 +21,7 @@ export type KeyMail = Extract<ToGossip, { type: 'keyring' | 'keyring-set' }>
 export class EncryptionKeys {
   readonly #context: GossipContext
   readonly #environment: GossipEnvironment
+  #hasMetPeer = false
 
   constructor(context: GossipContext, environment: GossipEnvironment) {
     this.#context = context
@@ -41,21 +44,57 @@ export class EncryptionKeys {
 
   receive(mail: KeyMail): void {
     const { framing, broadcasts, outbox } = this.#context
-    const { memory } = this.#environment
     if (mail.type === 'keyring-set') return outbox.toDispatch(mail)
     framing.encryption.keyring.replace(mail.keys)
     Object.assign(framing.encryption, mail.verify)
-    memory?.saveKeys(mail.keys)
-    if (mail.verify !== undefined) memory?.saveVerification(mail.verify)
+    this.#save()
     // With the first key, packets have less room for broadcasts.
     broadcasts.dropTooLong()
     broadcasts.queries.dropMatching((message) => exposesKey(message, framing))
     outbox.toDetector(mail)
   }
 
-  /** Warns if this node is publicly reachable and has no keys. */
+  /** Warns if this node is publicly reachable and has no keys, or may have outdated ones. */
   begin(): void {
     if (!isLoopback(this.#context.settings.bindIp)) this.warnIfPublic()
+    const saved = this.#environment.memory?.recall()
+    if (saved?.keys === undefined || saved.keysOption !== undefined) return
+    // Nothing shows which is newer, so the keys stay, and this option counts as their origin.
+    this.#save()
+    if (this.#option.length === 0 || isEqual(hashOfOption(saved.keys), hashOfOption(this.#option))) return
+    showWarning(
+      this.#context,
+      'this shared member keeps the keys that were changed at run time, not those of encryptionKeys or ' +
+        'FOLKMOOT_KEY. If they are outdated or have leaked, call keys.setLocal(), or restart all processes together',
+    )
+  }
+
+  /**
+   * A peer's state has been merged, so the keys have proved right. Until then, those that a changed
+   * option has replaced stay in the keyring file and in the crash memory, for a rollback.
+   */
+  onMerged(): void {
+    const { members, settings, outbox } = this.#context
+    if (this.#hasMetPeer || members.aliveCount <= 1) return
+    this.#hasMetPeer = true
+    if (settings.keyringFile !== '') outbox.toDispatch({ type: 'peer-met' })
+    const saved = this.#environment.memory?.recall()
+    if (saved !== undefined && isOptionNewer(this.#option, saved)) this.#save()
+  }
+
+  /** The keys as the application has passed them. */
+  get #option(): readonly Uint8Array[] {
+    const { settings } = this.#context
+    return (settings.optionsAtStart ?? settings).encryptionKeys
+  }
+
+  #save(): void {
+    const { memory } = this.#environment
+    const { encryption } = this.#context.framing
+    // Without keys in the options, the old hash stays in case they return.
+    const kept = this.#option.length === 0 ? memory?.recall().keysOption : undefined
+    memory?.saveKeys(encryption.keyring.keys, kept ?? hashOfOption(this.#option))
+    memory?.saveVerification(encryption)
   }
 
   /** Warns if the advertised address is public and there are no keys. */

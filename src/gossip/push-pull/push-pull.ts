@@ -31,6 +31,7 @@ export class PushPull {
   readonly #writer: StateWriter
   readonly #merger: StateMerger
   readonly #membership: Membership
+  readonly #onMerged: () => void
   /** In-flight push/pulls that peers have started. */
   #served = 0
 
@@ -42,10 +43,12 @@ export class PushPull {
     statuses: MemberStatuses,
     events: UserEvents,
     admission: Admission,
+    onMerged: () => void,
   ) {
     this.#context = context
     this.#streams = streams
     this.#membership = membership
+    this.#onMerged = onMerged
     this.#writer = new StateWriter(context, environment, events)
     this.#merger = new StateMerger(context, membership, statuses, events, admission)
   }
@@ -121,7 +124,7 @@ export class PushPull {
   }
 
   #report({ error }: MergeResult): void {
-    if (error === '') return
+    if (error === '') return this.#onMerged()
     this.#context.counters.add('drop.push-pull')
     this.#context.log('warn', `push/pull refused: ${error}`)
   }

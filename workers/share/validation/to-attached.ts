@@ -1,4 +1,5 @@
 /** What a process accepts from the host process. `replies.ts` has the replies to commands. */
+import { OPTION_HASH_BYTES } from '../../../src/gossip/crash-memory.ts'
 import type { QueryAnswer } from '../../../src/mail/commands.ts'
 import type { Self } from '../../../src/mail/mail.ts'
 import type { MemberRestart, Notice, NoticeAddress } from '../../../src/mail/notices.ts'
@@ -168,6 +169,7 @@ const member = object<MemberState>({
   tags: where(tags, (all) => encodeTags(all, MIN_TAGS_PROTOCOL).length <= MAX_TAGS_BYTES),
   overrides,
   keys: optional(list(where(list(integer(0, 255), MAX_SECRET_BYTES), hasKeyLength), MAX_KEYS)),
+  keysOption: optional(list(integer(0, 255), OPTION_HASH_BYTES)),
   verify: optional(object({ verifyIncoming: flag, verifyOutgoing: flag })),
   seeds: list(name, MAX_SEEDS),
   processes,

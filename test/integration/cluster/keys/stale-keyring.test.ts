@@ -41,7 +41,7 @@ test('warns once about a stale keyring, and rejects join() with the reason', asy
   await until('it says so', () => aboutKeys().length > 0)
   await new Promise((resolve) => setTimeout(resolve, 600))
   assert.equal(aboutKeys().length, 1, 'once, however often it is tried')
-  const cure = `The local keys are from ${keyringFile}: if this member missed a rotation, write the new key there`
+  const cure = `The local keys are from ${keyringFile}, unless encryptionKeys or FOLKMOOT_KEY has changed: if this member missed a rotation, write the new key there`
   assert.ok(aboutKeys()[0].endsWith(cure), aboutKeys()[0])
   assert.equal(back.memberCount, 1)
   assert.equal(back.connection, 'joining', 'it is still to come into its cluster')

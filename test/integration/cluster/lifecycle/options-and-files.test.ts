@@ -12,7 +12,6 @@ import { addressOf, folderOf, LOAD_TOLERANT } from '../../../support/local.ts'
 import { tolerantMember } from '../../../support/members.ts'
 import { withoutNamespaces } from '../../../support/networks/virtual-network.ts'
 import { hostAmong, SharingProcess, shareFolder } from '../../../support/processes/sharing-process.ts'
-import { releasedLibrary, withoutReleased } from '../../../support/released.ts'
 
 const [FIRST, ROTATED, FRESH] = [1, 2, 3].map((byte) => Buffer.alloc(32, byte).toString('base64'))
 const keysOf = async (cluster: Cluster) => Object.keys((await cluster.keys.list()).keys)
@@ -62,6 +61,7 @@ describe('encryptionKeys and keyringFile', () => {
     const excluded = await tolerantMember(t, { nodeName: 'excluded', encryptionKeys: [FIRST] })
     await assert.rejects(excluded.join(seeds), { code: 'ERR_JOIN_REFUSED' })
     await (await tolerantMember(t, { nodeName: 'trusted', encryptionKeys: [FRESH] })).join(seeds)
+    await eventually('the file has the new key', () => readFileSync(keyringFile, 'utf8').includes(FRESH))
     assert.deepEqual(JSON.parse(readFileSync(keyringFile, 'utf8')), [FRESH])
   })
 
@@ -88,6 +88,9 @@ describe('encryptionKeys and keyringFile', () => {
     writeFileSync(service.keyringFile, JSON.stringify([FIRST]))
     assert.deepEqual(await keysOf(await service.withKeys()), [FIRST])
     assert.deepEqual(await keysOf(await service.withKeys(FRESH)), [FRESH])
+    assert.deepEqual(await keysOf(await service.withKeys()), [FIRST], 'no peer has accepted the new key')
+    const peer = await tolerantMember(t, { nodeName: 'peer', encryptionKeys: [FRESH] })
+    await (await service.withKeys(FRESH)).join([addressOf(peer)])
     assert.deepEqual(await keysOf(await service.withKeys()), [FRESH])
     assert.deepEqual(service.warnings, [])
   })
@@ -124,47 +127,74 @@ describe('encryptionKeys and keyringFile', () => {
     assert.deepEqual(output.trim().split('\n'), [FIRST, 'warning', FIRST, 'warning', FIRST])
   })
 
-  test('in a share, a rotation survives a hand-over, and a process with a new secret replaces it', async (t) => {
-    const { keyringFile } = new Service(t)
-    const options = {
-      ...LOAD_TOLERANT,
-      bind: '127.0.0.1:0',
-      nodeName: 'web',
-      share: shareFolder(t),
-      keyringFile,
-    }
-    const start = (key: string) => SharingProcess.start(t, { ...options, encryptionKeys: [key] })
-    const replace = async (host: SharingProcess, key: string) => {
-      const next = await start(key)
-      await host.end()
-      await hostAmong([next])
-      return next
-    }
-    const keysAt = (host: SharingProcess) =>
-      eventually('the keys', () => host.call('keys').catch(() => undefined))
-    const first = await start(FIRST)
-    await first.call('rotate', ROTATED)
-    const second = await replace(first, FIRST)
-    assert.deepEqual(await keysAt(second), { [FIRST]: 1, [ROTATED]: 1 })
-    const third = await replace(second, FRESH)
-    assert.deepEqual(await keysAt(third), { [FRESH]: 1 })
-    const peer = await tolerantMember(t, { nodeName: 'peer', encryptionKeys: [FRESH] })
-    await third.call('join', addressOf(peer))
-  })
+  for (const hasFile of [true, false])
+    test(`in a share ${hasFile ? 'with' : 'without'} the file, a rotation survives a take-over, and a new secret replaces it`, async (t) => {
+      const { keyringFile } = new Service(t)
+      const options = {
+        ...LOAD_TOLERANT,
+        bind: '127.0.0.1:0',
+        nodeName: 'web',
+        share: shareFolder(t),
+        ...(hasFile && { keyringFile }),
+      }
+      const start = (key: string) => SharingProcess.start(t, { ...options, encryptionKeys: [key] })
+      const replace = async (host: SharingProcess, key: string, how: 'end' | 'kill') => {
+        const next = await start(key)
+        await host[how]()
+        await hostAmong([next])
+        return next
+      }
+      const keysAt = (host: SharingProcess) =>
+        eventually('the keys', () => host.call('keys').catch(() => undefined))
+      const first = await start(FIRST)
+      await first.call('rotate', ROTATED)
+      const second = await replace(first, FIRST, 'kill')
+      assert.deepEqual(await keysAt(second), { [FIRST]: 1, [ROTATED]: 1 })
+      const third = await replace(second, FRESH, 'end')
+      assert.deepEqual(await keysAt(third), { [FRESH]: 1 })
+      const seeds = [await third.call('address')]
+      const excluded = await tolerantMember(t, { nodeName: 'excluded', encryptionKeys: [ROTATED] })
+      await assert.rejects(excluded.join(seeds), { code: 'ERR_JOIN_REFUSED' })
+      await (await tolerantMember(t, { nodeName: 'peer', encryptionKeys: [FRESH] })).join(seeds)
+    })
 })
 
 describe('tags and tagsFile', () => {
-  test('setTags() survives restarts until the option changes', async (t) => {
+  test('setTags() survives restarts, and a changed option replaces only its own tags', async (t) => {
     const service = new Service(t)
-    for (const version of ['1', '2']) {
-      const cluster = await service.withTags({ role: '웹', version })
-      assert.deepEqual(tagsOf(cluster), { role: '웹', version })
-      await cluster.setTags({ version, busy: 'yes' })
-      assert.deepEqual(tagsOf(await service.withTags({ version, role: '웹' })), { version, busy: 'yes' })
+    const first = await service.withTags({ role: '웹', version: '1', zone: 'a', old: 'yes' })
+    await first.setTags({ role: 'retired', version: 'patched', old: 'no', busy: 'yes' })
+    assert.deepEqual(tagsOf(await service.withTags({ old: 'yes', zone: 'a', version: '1', role: '웹' })), {
+      role: 'retired',
+      version: 'patched',
+      old: 'no',
+      busy: 'yes',
+    })
+    for (const version of ['2', '2', '1']) {
+      const cluster = await service.withTags({ role: '웹', version, zone: 'a', added: 'yes' })
+      assert.deepEqual(tagsOf(cluster), { role: 'retired', version, busy: 'yes', added: 'yes' })
     }
-    assert.deepEqual(tagsOf(await service.withTags(undefined)), {})
-    assert.deepEqual(tagsOf(await service.withTags(undefined)), {})
+    assert.deepEqual(tagsOf(await service.withTags(undefined)), { busy: 'yes' })
+    assert.deepEqual(tagsOf(await service.withTags(undefined)), { busy: 'yes' })
     assert.deepEqual(service.warnings, [])
+  })
+
+  test('a deploy with a new version keeps the role that an operator has set', async (t) => {
+    const { tagsFile } = new Service(t)
+    const peer = await tolerantMember(t, { nodeName: 'peer' })
+    const options = {
+      ...LOAD_TOLERANT,
+      bind: '127.0.0.1:0',
+      nodeName: 'db',
+      seeds: [addressOf(peer)],
+      tagsFile,
+    }
+    const before = await SharingProcess.start(t, { ...options, tags: { role: 'db', version: '41' } })
+    await before.call('setTags', { role: 'retired', version: '41', rack: 'r7' })
+    await before.end()
+    await SharingProcess.start(t, { ...options, tags: { role: 'db', version: '42' } })
+    await eventually('the new version', () => peer.member('db')?.tags.version === '42')
+    assert.deepEqual({ ...peer.member('db')?.tags }, { role: 'retired', version: '42', rack: 'r7' })
   })
 
   test('fixedTags and ready are no change', async (t) => {
@@ -172,6 +202,11 @@ describe('tags and tagsFile', () => {
     await (await service.withTags({ role: 'web' }, { fixedTags: { port: '1' } })).setTags({ role: 'db' })
     const cluster = await service.withTags({ role: 'web' }, { fixedTags: { port: '2' }, ready: false })
     assert.deepEqual(tagsOf(cluster), { role: 'db', port: '2', starting: 'true' })
+    const changed = await service.withTags(
+      { role: 'web', v: '2' },
+      { fixedTags: { port: '3' }, ready: false },
+    )
+    assert.deepEqual(tagsOf(changed), { role: 'db', v: '2', port: '3', starting: 'true' })
   })
 })
 
@@ -195,37 +230,4 @@ test('a crash of the threads is no change of the options', async (t) => {
   const again = await tolerantMember(t, options)
   assert.deepEqual(await keysOf(again), [ROTATED])
   assert.deepEqual(tagsOf(again), { role: 'db' })
-})
-
-test('the files of the previous release win, and it reads them after a rollback', {
-  skip: withoutReleased,
-}, async (t) => {
-  const previous: typeof import('folkmoot') = await import(releasedLibrary())
-  const service = new Service(t)
-  const { keyringFile, tagsFile } = service
-  const startPrevious = async (key: string) => {
-    const options = { bind: '127.0.0.1:0', threads: 'none', keyringFile, tagsFile } as const
-    const cluster = await previous.Cluster.create({ ...LOAD_TOLERANT, ...options, encryptionKeys: [key] })
-    t.after(() => cluster.shutdown())
-    return cluster
-  }
-  const old = await startPrevious(FIRST)
-  await old.keys.rotate(ROTATED, { grace: 0 })
-  await old.setTags({ role: 'db' })
-  await old.shutdown()
-
-  assert.deepEqual(await keysOf(await service.withKeys(FIRST)), [ROTATED])
-  assert.deepEqual(tagsOf(await service.withTags({ role: 'web' })), { role: 'db' })
-  assert.equal(service.warnings.length, 2)
-  assert.match(service.warnings[0], /uses the keys of \S+, not those of encryptionKeys.* delete it/)
-  assert.match(service.warnings[1], /announces the tags of \S+, not those of the option tags/)
-  await service.withKeys(FRESH)
-  await (await service.withTags({ role: 'api' })).shutdown()
-
-  const rolledBack = await startPrevious(FRESH)
-  assert.deepEqual(await keysOf(rolledBack), [FRESH])
-  assert.deepEqual(tagsOf(rolledBack), { role: 'api' })
-  await rolledBack.keys.rotate(ROTATED, { grace: 0 })
-  await rolledBack.shutdown()
-  assert.deepEqual(await keysOf(await service.withKeys(FRESH)), [ROTATED])
 })

@@ -35,6 +35,39 @@ test('restores Lamport times and members', () => {
   }
 })
 
+test('writes nothing while it is held, and has the events on disk when the release is done', () => {
+  const lone = new LoneSnapshot()
+  lone.snapshot.hold('release')
+  const line = lone.snapshot.addEvents(userEvents(42))
+  lone.snapshot.sync(() => undefined)
+  lone.run(1_000)
+  assert.equal(lone.disk.read(PATH), undefined)
+  assert.equal(lone.written, line, 'the start does not wait for the event')
+  let textAtRelease = ''
+  lone.snapshot.release(() => {
+    textAtRelease = lone.text
+  })
+  lone.run(1_000)
+  assert.equal(textAtRelease, 'event-clock: 42\n')
+})
+
+test('ends a hold at a leave, and at an event for an application that listens', () => {
+  const [leaving, listening] = [new LoneSnapshot(), new LoneSnapshot()]
+  leaving.snapshot.hold('release')
+  leaving.snapshot.leave()
+  leaving.run(1_000)
+  assert.equal(leaving.text, 'leave\n')
+
+  listening.snapshot.hold('event')
+  listening.snapshot.addEvents(memberEvents([EVENT.memberJoin, 'foo', 1]))
+  listening.run(1_000)
+  assert.equal(listening.disk.read(PATH), undefined)
+  const line = listening.snapshot.addEvents(userEvents(42))
+  assert.ok(listening.written < line)
+  listening.run(1_000)
+  assert.match(listening.text, /^alive: foo .*\nevent-clock: 42\n$/)
+})
+
 test('forgets the members after a leave, but not the events that were delivered', () => {
   const lone = lived()
   lone.snapshot.leave()

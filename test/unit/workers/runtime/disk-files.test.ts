@@ -45,6 +45,18 @@ test('replaces a file with the given mode, and leaves no other file', async (t) 
   assert.deepEqual(readdirSync(folder), ['file'])
 })
 
+test('checks whether a file can be replaced, and changes nothing', async (t) => {
+  const { files, done, path, folder } = createFiles(t)
+  const check = (target: string) => done((end) => files.checkWritable(target, utf8('new'), 0o600, end))
+  assert.equal((await check(path)).ok, true)
+  assert.deepEqual(readdirSync(folder), [])
+  writeFileSync(path, 'old')
+  assert.equal((await check(path)).ok, true)
+  assert.equal((await check(join(folder, 'none', 'file'))).ok, false)
+  assert.deepEqual(readdirSync(folder), ['file'])
+  assert.equal(readFileSync(path, 'utf8'), 'old')
+})
+
 test('replaces the file that a link points to, not the link', {
   skip: onWindows('symbolic links for ordinary users'),
 }, async (t) => {

@@ -181,7 +181,8 @@ test('waiting processes get the state of the member in the stable format', () =>
   const { memory, buffer } = host.crash
   memory.saveNumbers(5, 6, 7, 8)
   memory.saveTags(encodeTags({ role: 'web' }, 5))
-  memory.saveKeys([Uint8Array.of(1, 2)])
+  const keysOption = Array.from({ length: 16 }, (_, i) => i)
+  memory.saveKeys([Uint8Array.of(1, 2)], Uint8Array.from(keysOption))
   memory.saveVerification(verify)
   const wanted = ['127.0.0.2', '::1'].map((ip) => ({ name: ip, ip, port: 1, opener: new Uint8Array(0) }))
   host.state.route({ type: 'watchers', ip: '', wanted })
@@ -192,7 +193,7 @@ test('waiting processes get the state of the member in the stable format', () =>
   // Later versions read exactly this.
   const member = {
     ...{ self: SELF, incarnation: 5, memberTime: 6, eventTime: 7, queryTime: 8 },
-    ...{ tags: { role: 'web' }, overrides: { zone: null }, keys: [[1, 2]], verify },
+    ...{ tags: { role: 'web' }, overrides: { zone: null }, keys: [[1, 2]], keysOption, verify },
     ...{ seeds: ['127.0.0.2:1', '[::1]:1'], processes: 1 },
   }
   assert.deepEqual(JSON.parse(JSON.stringify(host.responses(1)[1])), {
