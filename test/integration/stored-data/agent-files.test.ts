@@ -1,5 +1,5 @@
 /**
- * Each folder has the files that an agent of that commit has left after a SIGTERM, and the configuration
+ * Each of these folders has the files that an agent of that commit has left after a SIGTERM, and the configuration
  * with which it ran. It had joined two peers, of which `gone` has left. Never edit these files.
  */
 import assert from 'node:assert/strict'
@@ -19,7 +19,7 @@ const RPC = ['-rpc-addr=127.77.0.1:7373', '-rpc-auth=token']
 /** The last Lamport time of a user event in the snapshots. */
 const EVENT_CLOCK = 3
 
-for (const commit of ['4197819', 'd8adcf6b'])
+for (const commit of ['4197819', 'd8adcf6b', '8fa0a4c4'])
   test(`an agent starts from the configuration, snapshot, tags and keyring of ${commit}`, {
     skip: process.platform !== 'linux' && 'only Linux has all loopback addresses',
   }, async (t) => {

@@ -43,6 +43,7 @@ export const UNNAMED_INPUTS = new Map<string, readonly RegExp[]>([
   ...WITHOUT_UNNAMED_INPUTS.map((file): [string, RegExp[]] => [file, []]),
   ['test/integration/cluster/membership/many-members.full.test.ts', [/^test\/support\/programs\//]],
   ['test/integration/stored-data/agent-files.test.ts', [/^test\/integration\/stored-data\//]],
+  ['test/integration/stored-data/member-files.test.ts', [/^test\/integration\/stored-data\//]],
   ['test/integration/system/one-address.release.test.ts', [/^test\/unit\/workers\//, /\.quick\.test\.ts$/]],
   ['test/integration/system/wine.release.test.ts', [/^test\/unit\//]],
   ['test/package/checkout.release.test.ts', [/cluster\/lifecycle\/start-and-stop/]],
