@@ -44,6 +44,12 @@ const functions = {
 
   setLocal: (change: LocalKeys) => cluster.keys.setLocal(change),
 
+  rotate: async (key: string) => void (await cluster.keys.rotate(key, { grace: 500 })),
+  fingerprints: () => cluster.keys.fingerprints(),
+  address: () => `${cluster.localMember().address}:${cluster.localMember().port}`,
+  /** Takes the errors of the calls that have failed so far. */
+  takeFailures: () => failures.splice(0),
+
   /** Returns its number of calls, and the errors of those that failed. */
   async stop(): Promise<{ calls: number; failures: string[] }> {
     isCalling = false
@@ -54,6 +60,6 @@ const functions = {
   },
 }
 
-export type UpgradingFunctions = typeof functions
+export type CallingFunctions = typeof functions
 
 serveCalls(functions)
