@@ -1,6 +1,6 @@
 /** Says why the jobs of a topic wait or fail. `folkmoot doctor` and the dashboard print the same findings. */
-import type { RefusalCause } from '../context.ts'
 import type { JobWait, TopicJobs } from '../sending/job-queues.ts'
+import type { JobRefusal } from '../sending/job-refusals.ts'
 
 /** A shorter wait is normal during a burst, and while a worker restarts. */
 export const LONG_WAIT_MS = 10_000
@@ -8,14 +8,6 @@ const MAX_NAMED_WORKERS = 3
 
 export const NO_WORKER_ADVICE = 'Check the topic and the filter, and that the workers are ready and reachable'
 export const HUNG_ADVICE = 'Restart the worker, and make its handler stop when message.signal aborts'
-
-/** A job that has failed without having found a place. */
-export interface JobRefusal {
-  readonly cause: RefusalCause
-  /** The explanation in its error. */
-  readonly detail: string
-  readonly at: number
-}
 
 export interface PlaceCounts {
   readonly taken: number
@@ -29,10 +21,7 @@ export interface PlaceCounts {
 /** The jobs of one topic in this process, which may be their caller, their worker or both. */
 export interface JobTopic {
   readonly topic: string
-  readonly hungWorkers?: readonly string[]
   readonly queue?: TopicJobs
-  /** The last one, for a minute. */
-  readonly refusal?: JobRefusal
   readonly places?: PlaceCounts
 }
 
@@ -44,7 +33,9 @@ export interface JobFinding {
 }
 
 export function findingsOf(topic: JobTopic, now: number): JobFinding[] {
-  return [...ownHandlerFindings(topic), ...failureFindings(topic), ...waitFindings(topic, now)]
+  const { queue } = topic
+  const ofCaller = queue ? [...waitFindings(queue, now), ...pastFindings(queue, now)] : []
+  return [...ownHandlerFindings(topic), ...failureFindings(topic), ...ofCaller]
 }
 
 function ownHandlerFindings({ places }: JobTopic): JobFinding[] {
@@ -68,28 +59,37 @@ function failureFindings({ queue }: JobTopic): JobFinding[] {
 }
 
 /** With a short timeout or `maxWait`, no job gets old, and only the refusals show the incident. */
-function waitFindings({ queue, refusal, hungWorkers = [] }: JobTopic, now: number): JobFinding[] {
-  const withoutWorker = queue && waitWithoutWorker(queue)
-  const { waitingJobs = 0, oldestWaitMs = 0 } = withoutWorker ?? queue ?? {}
+function waitFindings(queue: TopicJobs, now: number): JobFinding[] {
+  const refusal = queue.refusal?.isLasting ? queue.refusal : undefined
+  const withoutWorker = waitWithoutWorker(queue)
+  const { waitingJobs, oldestWaitMs } = withoutWorker ?? queue
   const symptoms = [
     ...(waitingJobs > 0 ? [`${waitingJobs} job(s) wait, the oldest for ${seconds(oldestWaitMs)}`] : []),
-    ...(refusal ? [`a job failed ${seconds(now - refusal.at)} ago`] : []),
+    ...(refusal ? [failureText(refusal, now)] : []),
   ].join(', and ')
   const isLong = oldestWaitMs >= LONG_WAIT_MS
   const level = refusal === undefined ? 'warning' : 'problem'
-  if (withoutWorker !== undefined || refusal?.cause === 'no-worker')
+  if (withoutWorker !== undefined)
     return [
       { cause: 'no worker', level: isLong ? 'problem' : level, text: `${symptoms}. ${NO_WORKER_ADVICE}` },
     ]
-  if (refusal?.cause === 'outage')
-    return [{ cause: 'no worker', level, text: `${symptoms}: ${refusal.detail}` }]
-  if (hungWorkers.length > 0) {
-    const text = `they keep places on ${listOf(hungWorkers)}${symptoms && `; ${symptoms}`}. ${HUNG_ADVICE}`
+  if (queue.hungWorkers.length > 0 && refusal?.cause !== 'no worker') {
+    const text = `they keep places on ${listOf(queue.hungWorkers)}${symptoms && `; ${symptoms}`}. ${HUNG_ADVICE}`
     return [{ cause: 'hung handlers', level, text }]
   }
-  if (refusal !== undefined) return [{ cause: 'all busy', level, text: `${symptoms}: ${refusal.detail}` }]
+  if (refusal !== undefined) return [{ cause: refusal.cause, level, text: `${symptoms}: ${refusal.text}` }]
   const text = `${symptoms}. Unless this is a batch, add workers`
   return isLong ? [{ cause: 'all busy', level, text }] : []
+}
+
+/** A job has failed for a cause that has ended. */
+function pastFindings({ refusal }: TopicJobs, now: number): JobFinding[] {
+  if (refusal === undefined || refusal.isLasting) return []
+  return [{ cause: refusal.cause, level: 'problem', text: `${failureText(refusal, now)}: ${refusal.text}` }]
+}
+
+function failureText({ at }: JobRefusal, now: number): string {
+  return `a job failed ${seconds(now - at)} ago`
 }
 
 /** Of several filters without a worker, it returns the one with the oldest job. */

@@ -2,9 +2,13 @@
 import type { LinkContext } from '../context.ts'
 import type { Destination } from './destination.ts'
 import { JobQueue, type WorkerQuery } from './job-queue.ts'
+import type { JobRefusal } from './job-refusals.ts'
 import type { Peer } from './peer.ts'
 
-/** An idle queue is kept while the last job of a worker has failed, so that infrequent jobs avoid that worker too. */
+/**
+ * An idle queue is kept while the last job of a worker has failed, so that infrequent jobs avoid that worker too.
+ * It is also kept while it has a refusal, whose cause it follows.
+ */
 const KEPT_IDLE = { maxMs: 300_000, maxQueues: 256 } as const
 
 export interface FailingWorker {
@@ -28,6 +32,8 @@ export interface TopicJobs extends JobWait {
   /** The last error, if all recent jobs of a queue have failed. */
   readonly outageError?: string | undefined
   readonly hungWorkers: readonly string[]
+  /** The last job that has found no place, for a minute. Of several filters, one whose cause lasts comes first. */
+  readonly refusal?: JobRefusal | undefined
   /** The queues whose jobs wait without a worker. `isConnecting`: the topics of a process have not arrived yet. */
   readonly withoutWorker: readonly (JobWait & { readonly isConnecting: boolean })[]
 }
@@ -82,7 +88,8 @@ export class JobQueues {
     for (const [topic, queues] of this.#queues) {
       for (const [key, queue] of queues) {
         const hasRecentFailures = now - queue.usedAt < KEPT_IDLE.maxMs && queue.failing.hasFailures
-        if (!queue.isIdle || (hasRecentFailures && ++keptQueues <= KEPT_IDLE.maxQueues)) queue.tick()
+        const isWanted = queue.lastRefusal(now) !== undefined || hasRecentFailures
+        if (!queue.isIdle || (isWanted && ++keptQueues <= KEPT_IDLE.maxQueues)) queue.tick()
         else queues.delete(key)
       }
       if (queues.size === 0) this.#queues.delete(topic)
@@ -99,6 +106,7 @@ function describeTopic(queues: Iterable<JobQueue>, now: number): TopicJobs {
   const failing = new Map<Peer, FailingWorker>()
   let outageError: string | undefined
   const withoutWorker = []
+  const refusals: JobRefusal[] = []
   const total = { waitingJobs: 0, oldestWaitMs: 0 }
   for (const queue of queues) {
     queue.update()
@@ -108,6 +116,8 @@ function describeTopic(queues: Iterable<JobQueue>, now: number): TopicJobs {
     total.oldestWaitMs = Math.max(total.oldestWaitMs, oldestWaitMs)
     if (waiting.length > 0 && workers.length === 0)
       withoutWorker.push({ waitingJobs: waiting.length, oldestWaitMs, isConnecting })
+    const refusal = queue.lastRefusal(now)
+    if (refusal !== undefined) refusals.push(refusal)
     if (queue.failing.isOutage) outageError = queue.failing.lastError
     for (const worker of workers) {
       const { peer, health } = worker
@@ -124,5 +134,6 @@ function describeTopic(queues: Iterable<JobQueue>, now: number): TopicJobs {
     outageError,
     hungWorkers: Array.from(hung, ({ name }) => name),
     withoutWorker,
+    refusal: refusals.sort((a, b) => Number(b.isLasting) - Number(a.isLasting) || b.at - a.at).at(0),
   }
 }

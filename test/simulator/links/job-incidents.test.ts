@@ -65,7 +65,12 @@ for (const [what, options] of LIMITS)
       assert.match(warnings.join('\n'), /^jobs of topic "render" .*all workers were busy.*$/)
       assert.ok((await metric('jobs.refused')).render > 50)
       stop()
-      await sim.advance('70s')
+      await sim.advance('25s')
+      assert.match(
+        await doctor(),
+        /^problem topic "render": all busy: a job failed \d+ s ago: all workers were busy$/,
+      )
+      await sim.advance('45s')
       assert.equal(await doctor(), '')
     })
 
@@ -242,7 +247,7 @@ describe('a hung handler', () => {
     assert.equal((await doctor(late)).match(/hung handlers/g)?.length, 2)
     sim.weather = {}
     await sim.advance('35s')
-    assert.doesNotMatch(await doctor(late), /hung handlers/)
+    assert.doesNotMatch(await doctor(late), /keep places|Restart/)
     // The first caller remembers its failed jobs for this long.
     await sim.advance('5m')
     await assertLinksReturnToZero(sim)
@@ -425,6 +430,52 @@ test('a worker that starts late ends the incident, and one of another topic does
   assert.equal(await doctor(), '')
 })
 
+test('a worker whose new tags match ends the incident of a missing one', async (t) => {
+  const { sim, workers, send, doctor } = await start(t, ignore)
+  send('render', { tags: { gpu: 'large' } })
+  await sim.advance('15s')
+  assert.match(await doctor(), /^problem topic "render": no worker: .*Check the topic and the filter/)
+  await sim.settled(workers[0].cluster.setTags({ gpu: 'large' }))
+  await sim.advance('2s')
+  assert.equal(await doctor(), '')
+})
+
+for (const [how, gapMs, [what, options]] of [
+  ['together', 0, LIMITS[0]],
+  ['together', 0, LIMITS[1]],
+  ['one by one', 8_000, LIMITS[2]],
+] as const)
+  test(`after hung workers were restarted ${how}, with ${what}, it tells what happened, without advice`, async (t) => {
+    const { sim, workers, keepSending, doctor, warnings } = await start(t, hang, hang)
+    const stop = keepSending('render', 250, () => options)
+    await sim.advance('70s')
+    assert.match(await doctor(), /hung handlers: .*Restart the worker/)
+    const restart = async (worker: SimulatedProcess) => {
+      worker.kill()
+      await worker.restart()
+      worker.cluster.subscribe('render', lasting(300), { concurrency: 2 })
+    }
+    warnings.length = 0
+    for (const [i, worker] of workers.entries()) {
+      if (i > 0 && gapMs > 0) {
+        await sim.advance(gapMs)
+        assert.match(await doctor(), new RegExp(`hung handlers: they keep places on ${worker.name}[;.]`))
+      }
+      await restart(worker)
+    }
+    for (let i = 0; i < 6; i++) {
+      await sim.advance('4s')
+      assert.match(
+        await doctor(),
+        /^problem topic "render": hung handlers: a job failed \d+ s ago: all workers were busy, and handlers hung on "\w+"$/,
+      )
+    }
+    assert.doesNotMatch(warnings.join('\n'), /add workers/i)
+    stop()
+    await sim.advance('40s')
+    assert.equal(await doctor(), '')
+  })
+
 describe('after an outage of all workers', () => {
   /** The outage ends at each phase of the jobs, so that some job expires just after it. */
   const OUTAGES_MS = [9_000, 9_020, 9_040, 9_060, 9_080]
@@ -455,14 +506,14 @@ describe('after an outage of all workers', () => {
     await sim.advance('2s')
     for (const worker of workers) {
       worker.block()
-      setTimeout(() => worker.unblock(), 6_000)
+      setTimeout(() => worker.unblock(), 8_000)
     }
-    for (const pauseMs of [5_800, 5_000]) {
-      await sim.advance(pauseMs)
-      assert.match(await doctor(), /^problem topic "render": no worker: .*: no worker responded\./)
-    }
+    await sim.advance(5_800)
+    assert.match(await doctor(), /^problem topic "render": no worker: .*: no worker responded\. Check/)
+    await sim.advance(5_000)
+    assert.match(await doctor(), /^problem topic "render": no worker: .*: no worker responded$/)
     assert.equal(count(/busy/), 0)
-    assert.equal(count(/no worker responded/), 1)
+    assert.equal(count(/no worker responded\. Check/), 1)
   })
 
   test('names too few workers, if the outage was a small part of the wait', async (t) => {

@@ -52,10 +52,20 @@ test('names no limit for a hung handler without concurrency', () => {
 })
 
 test('names the waiting jobs behind hung handlers, if there are any', () => {
-  const textOf = (queue: TopicJobs) => findingsOf({ topic: 't', queue, hungWorkers: ['w'] }, 0)[0].text
+  const textOf = (queue: TopicJobs) => about({ ...queue, hungWorkers: ['w'] })[0].text
   assert.match(textOf(IDLE), /^they keep places on w\. Restart/)
   assert.match(
     textOf({ ...IDLE, usableWorkers: 1, waitingJobs: 2, oldestWaitMs: 3_000 }),
     /^they keep places on w; 2 job\(s\) wait, the oldest for 3 s\. Restart/,
   )
+})
+
+test('tells a cause that has ended apart from the present one', () => {
+  const refusal = { cause: 'all busy', at: -7_000, text: 'all workers were busy', isLasting: false } as const
+  const lines = about({ refusal, hungWorkers: ['w'] }).map(
+    ({ level, cause, text }) => `${level} ${cause}: ${text}`,
+  )
+  assert.equal(lines.length, 2)
+  assert.match(lines[0], /^warning hung handlers: they keep places on w\. Restart/)
+  assert.equal(lines[1], 'problem all busy: a job failed 7 s ago: all workers were busy')
 })

@@ -23,9 +23,9 @@ function scene(environment?: Partial<LinkEnvironment>) {
       drainingMembers: () => undefined,
       explainNoWorker: () => 'none',
     })
-  const submit = async (topic: string, filter: string, count = 1) => {
+  const submit = async (topic: string, filter: string, count = 1, timeout = 600_000) => {
     for (let i = 0; i < count; i++)
-      sender.requestAny(queueOf(topic, filter), '', { timeout: 600_000 }).catch(() => undefined)
+      sender.requestAny(queueOf(topic, filter), '', { timeout }).catch(() => undefined)
     await run(0)
   }
   const describe = (topic: string) => sender.jobs.describe().get(topic) ?? assert.fail(topic)
@@ -95,13 +95,14 @@ for (const filters of [
 }
 
 test('names only the worker whose handlers hang, and only for that topic', async () => {
-  const { c, submit, describe, jobMonitor, causesOf } = scene()
+  const { c, submit, describe, run, causesOf } = scene()
   await submit('t', 'b,c')
-  await c.link.send('hung t #1', 'hung freed #1')
+  await c.link.send('hung t #1', 'hung other #1')
   assert.deepEqual(describe('t').hungWorkers, ['c'])
-  for (const topic of ['freed', 'busy']) jobMonitor.onRefused(topic, 'busy', 'the cause')
-  assert.deepEqual(causesOf('freed'), ['hung handlers'])
-  assert.deepEqual(causesOf('busy'), ['all busy'])
+  for (const topic of ['t', 'u']) await submit(topic, 'b,c', 3, 1_000)
+  await run(1_000)
+  assert.deepEqual(causesOf('t'), ['hung handlers'])
+  assert.deepEqual(causesOf('u'), ['all busy'])
 })
 
 test('shows the last error of each failing worker, not that of the queue', async () => {
@@ -146,21 +147,34 @@ test('each of two avoided workers gets its turn, and a job at a standstill', asy
   assert.deepEqual(admitted(), [true, true])
 })
 
-test('a new subscriber of one topic does not end the incident of another', () => {
-  const { jobMonitor } = scene()
-  for (const topic of ['t', 'u']) jobMonitor.onRefused(topic, 'no-worker', 'the cause')
-  jobMonitor.onTopicChanged('t')
-  assert.deepEqual(
-    jobMonitor.summaries().map(({ topic }) => topic),
-    ['u'],
-  )
+test('a new subscriber of one topic does not end the incident of another', async () => {
+  const { b, submit, run, causesOf } = scene()
+  for (const topic of ['new', 'other']) await submit(topic, 'b', 1, 1_000)
+  await run(5_000)
+  await b.link.send('subscribe new')
+  assert.deepEqual(causesOf('new'), [])
+  assert.deepEqual(causesOf('other'), ['no worker'])
 })
+
+for (const filters of [
+  ['b', 'absent'],
+  ['absent', 'b'],
+])
+  test(`of the refusals of the filters ${filters}, it reports the one whose cause lasts`, async () => {
+    const { submit, run, describe } = scene()
+    for (const filter of filters) {
+      await submit('t', filter, 2, 1_000)
+      await run(1_000)
+    }
+    await run(5_000)
+    assert.equal(describe('t').refusal?.cause, 'no worker')
+  })
 
 test('warns of each topic without a worker by its own wait and its own refusals', async () => {
   const warned: string[] = []
-  const { jobMonitor, submit, run } = scene({ workerMissing: (topic) => void warned.push(topic) })
+  const { submit, run } = scene({ workerMissing: (topic) => void warned.push(topic) })
   for (const topic of ['refused', 'early']) await submit(topic, 'absent')
-  jobMonitor.onRefused('refused', 'no-worker', 'the cause')
+  await submit('refused', 'absent', 1, 1_000)
   await run(15_000)
   await submit('late', 'absent')
   await run(10_000)
