@@ -1,3 +1,5 @@
+import { createHash, timingSafeEqual } from 'node:crypto'
+
 /** The parts of a request that decide about access. Names of headers are in lower case. */
 export interface AccessRequest {
   readonly headers: Readonly<Record<string, string | readonly string[] | undefined>>
@@ -5,6 +7,8 @@ export interface AccessRequest {
   readonly httpVersion: string
   /** The IP address at the other end of the connection. */
   readonly address: string | undefined
+  /** Whether it has the cookie of an open session. */
+  readonly hasSession: boolean
 }
 
 export interface AccessRules {
@@ -20,38 +24,24 @@ export interface AccessRules {
  */
 export type Access = 'granted' | 'token' | 'closed' | 'foreign'
 
-/** Hashes and comparisons in a time that does not depend on the token. */
-export interface Secrets {
-  digest(text: string): string
-  isSame(one: string, other: string): boolean
-}
-
 const LOOPBACK = /^(::ffff:)?127\.|^::1$/
 const LOOPBACK_HOST = /^(localhost|127(\.\d+){3}|\[::1\])(:\d+)?$/i
 /** Proxies add one of these headers, or one that begins with `x-forwarded-`. */
 const PROXY_HEADERS = ['forwarded', 'via', 'x-real-ip', 'x-client-ip', 'true-client-ip', 'cf-connecting-ip']
 
-export function accessOf(visit: AccessRequest, { token, open }: AccessRules, secrets: Secrets): Access {
+export function accessOf(visit: AccessRequest, { token, open }: AccessRules): Access {
   const { origin } = visit.headers
   if (origin !== undefined && hostOf(origin) !== hostAsked(visit)) return 'foreign'
   if (open === 'everybody' || (open === 'loopback' && isLocal(visit))) return 'granted'
   if (token === undefined) return 'closed'
   const [, bearer] = /^bearer +(.+)$/i.exec(textOf(visit.headers.authorization)) ?? []
-  if (bearer !== undefined && secrets.isSame(bearer, token)) return 'granted'
-  const { name, value } = cookieOf(token, secrets)
-  const cookies = textOf(visit.headers.cookie).split(/; */)
-  const shown = cookies.find((cookie) => cookie.startsWith(`${name}=`))?.slice(name.length + 1)
-  return shown !== undefined && secrets.isSame(shown, value) ? 'granted' : 'token'
+  return visit.hasSession || (bearer !== undefined && isSameSecret(bearer, token)) ? 'granted' : 'token'
 }
 
-/**
- * The cookie that replaces a token. It holds a hash, so that browsers do not store the token
- * itself. Browsers share cookies between ports, so its name depends on the token. Otherwise two
- * agents on one machine would overwrite each other's cookie.
- */
-export function cookieOf(token: string, secrets: Secrets): { name: string; value: string } {
-  const value = secrets.digest(`folkmoot dashboard ${token}`)
-  return { name: `folkmoot-${value.slice(0, 8)}`, value }
+/** Compares in a time that does not depend on the secret. */
+export function isSameSecret(one: string, other: string): boolean {
+  const hashOf = (text: string) => createHash('sha256').update(text).digest()
+  return timingSafeEqual(hashOf(one), hashOf(other))
 }
 
 /**

@@ -9,8 +9,10 @@ import type { HistoryEntry } from '../mail/history-entry.ts'
 import type { Member } from '../mail/member.ts'
 import { DRAIN_TAG } from '../options/reserved-tags.ts'
 import { EventLog } from './event-log.ts'
+import type { NamedHistoryRecord } from './page-state.ts'
 import type {
   EventRecord,
+  HistoryRecord,
   MemberChangeRecord,
   MemberRecord,
   MessageRecord,
@@ -19,14 +21,10 @@ import type {
 } from './records.ts'
 
 const MAX_SNAPSHOT_EVENTS = 100
-/** Two reports of one history entry differ by at most this many milliseconds. */
-const TIME_TOLERANCE_MS = 100
+/** Beyond this limit, the member that was removed first is forgotten. */
+const MAX_REMOVED_MEMBERS = 256
 
 const SUSPICIONS = ['suspect', 'confirmed', 'refuted'] as const
-
-interface DatedEntry extends HistoryEntry {
-  at: number
-}
 
 export class ClusterView {
   readonly log: EventLog
@@ -34,10 +32,12 @@ export class ClusterView {
   readonly #since: number
   readonly #members = new Map<string, MemberRecord>()
   /** The first member that suspected another one, since it was last alive. */
-  readonly #accusers = new Map<string, string>()
+  readonly #accusers = new Map<string, string | null>()
   /** Suspected members that have not refuted yet. */
   readonly #suspects = new Set<string>()
-  #lastEntry: DatedEntry | undefined
+  #history: readonly NamedHistoryRecord[] = []
+  #removed: readonly string[] = []
+  #hasLearned = false
 
   constructor(self: string, epoch: string, since: number) {
     this.#self = self
@@ -52,6 +52,20 @@ export class ClusterView {
 
   member(name: string): MemberRecord | undefined {
     return this.#members.get(name)
+  }
+
+  /** The last changes of all members, oldest first. A change makes a new array. */
+  get history(): readonly NamedHistoryRecord[] {
+    return this.#history
+  }
+
+  /** The names of the last members that were reaped. A change makes a new array. */
+  get removed(): readonly string[] {
+    return this.#removed
+  }
+
+  isSuspect(name: string): boolean {
+    return this.#suspects.has(name)
   }
 
   snapshot(now: number): SnapshotRecord {
@@ -77,6 +91,7 @@ export class ClusterView {
       case 'handler-failed':
         return
       default:
+        if (event.type === 'member-restart') this.#onRestart(event.name, now)
         return this.log.add({ type: event.type, at: now, ...noticeOf(event) })
     }
   }
@@ -86,21 +101,27 @@ export class ClusterView {
    * for which there are no events.
    */
   learn(history: readonly HistoryEntry[], now: number): void {
-    const dated = history.map((entry) => ({ ...entry, at: Math.round(now - entry.ago) }))
-    const known = dated.findLastIndex((entry) => isSame(entry, this.#lastEntry))
+    const records = history.map((entry) => ({ name: entry.name, ...historyRecordOf(entry, now) }))
+    const before = this.#history
+    const known = overlapOf(before, records)
     // The first history is older than the first event.
-    const isFirst = this.#lastEntry === undefined
-    for (const entry of dated.slice(known + 1)) this.#learnOne(entry, isFirst)
-    this.#lastEntry = dated.at(-1) ?? this.#lastEntry
+    const isFirst = !this.#hasLearned
+    this.#hasLearned = true
+    if (known === before.length && known === records.length) return
+    // Entries may have been missed, such as a refutation.
+    if (known === 0) this.#suspects.clear()
+    const fresh = records.slice(known)
+    this.#history = [...before.slice(before.length - known), ...fresh]
+    for (const entry of fresh) this.#learnOne(entry, isFirst)
   }
 
-  #learnOne({ name, change, accuser, at }: DatedEntry, isFirst: boolean): void {
+  #learnOne({ name, change, accuser, at }: NamedHistoryRecord, isFirst: boolean): void {
     // The history has `refuted` only for the serving member. Other members are alive
     // again after a suspicion.
     const isRefuted = change === 'alive' && this.#suspects.has(name)
     const type = isRefuted ? 'refuted' : SUSPICIONS.find((suspicion) => suspicion === change)
-    const by = isRefuted ? (this.#accusers.get(name) ?? '') : accuser
-    if (type !== undefined) this.log.add({ type, at, member: name, accuser: orNull(by) })
+    const by = isRefuted ? (this.#accusers.get(name) ?? null) : accuser
+    if (type !== undefined) this.log.add({ type, at, member: name, accuser: by })
     if (change === 'suspect') {
       this.#accusers.set(name, accuser)
       this.#suspects.add(name)
@@ -116,24 +137,31 @@ export class ClusterView {
       })
   }
 
+  #onRestart(name: string, now: number): void {
+    const member = this.#members.get(name)
+    if (member !== undefined) this.#members.set(name, { ...member, changedAt: now, isFirstSighting: false })
+  }
+
   #replace(members: readonly Member[]): void {
     const before = new Map(this.#members)
     this.#members.clear()
     for (const member of members) {
       const { changedAt = null, isFirstSighting = false } = before.get(member.name) ?? {}
-      this.#members.set(member.name, recordOf(member, changedAt, isFirstSighting))
+      this.#members.set(member.name, memberRecordOf(member, changedAt, isFirstSighting))
     }
     this.log.interrupt()
   }
 
   #change({ type, members }: MemberEvent, now: number): void {
-    const records = members.map((member) => recordOf(member, now, !this.#members.has(member.name)))
+    const records = members.map((member) => memberRecordOf(member, now, !this.#members.has(member.name)))
     const readiness = type === 'member-update' ? this.#readinessChange(records) : {}
     for (const record of records) {
       if (type === 'member-reap') this.#members.delete(record.name)
       else this.#members.set(record.name, record)
     }
-    const accusers = records.map(({ name }) => orNull(this.#accusers.get(name) ?? ''))
+    if (type === 'member-reap')
+      this.#removed = [...this.#removed, ...records.map(({ name }) => name)].slice(-MAX_REMOVED_MEMBERS)
+    const accusers = records.map(({ name }) => this.#accusers.get(name) ?? null)
     const event: EventRecord = { type, at: now, members: records, ...readiness }
     this.log.add(type === 'member-failed' ? { ...event, accusers } : event)
     if (type !== 'member-update') for (const { name } of records) this.#accusers.delete(name)
@@ -148,19 +176,40 @@ export class ClusterView {
   }
 }
 
-function isSame(entry: DatedEntry, other: DatedEntry | undefined): boolean {
+/**
+ * The number of entries with which `before` ends and `after` begins. A history only loses its oldest entries
+ * and gains new ones, so its order identifies them. Their times do not, since a reply can be late.
+ */
+function overlapOf(before: readonly NamedHistoryRecord[], after: readonly NamedHistoryRecord[]): number {
+  for (let count = Math.min(before.length, after.length); count > 0; count--) {
+    const start = before.length - count
+    if (after.every((entry, i) => i >= count || isSame(entry, before[start + i]))) return count
+  }
+  return 0
+}
+
+function isSame(one: NamedHistoryRecord, other: NamedHistoryRecord): boolean {
   return (
-    other !== undefined &&
-    entry.name === other.name &&
-    entry.change === other.change &&
-    entry.accuser === other.accuser &&
-    entry.incarnation === other.incarnation &&
-    entry.confirmations === other.confirmations &&
-    Math.abs(entry.at - other.at) < TIME_TOLERANCE_MS
+    one.name === other.name &&
+    one.change === other.change &&
+    one.accuser === other.accuser &&
+    one.incarnation === other.incarnation &&
+    one.confirmations === other.confirmations
   )
 }
 
-function recordOf(member: Member, changedAt: number | null, isFirstSighting: boolean): MemberRecord {
+export function historyRecordOf(entry: HistoryEntry, now: number): HistoryRecord {
+  const { change, incarnation, accuser, confirmations, evidence = null, ago } = entry
+  // A member announces its own leave.
+  const by = accuser === '' || change === 'left' ? null : accuser
+  return { at: Math.round(now - ago), change, incarnation, accuser: by, confirmations, evidence }
+}
+
+export function memberRecordOf(
+  member: Member,
+  changedAt: number | null,
+  isFirstSighting: boolean,
+): MemberRecord {
   const { name, address, port, status, tags, incarnation, delegate, protocol } = member
   const versions = { serf: delegate, memberlist: protocol }
   return { name, address, port, status, tags, incarnation, versions, changedAt, isFirstSighting }
@@ -211,8 +260,4 @@ function noticeOf(event: Notice): Pick<NoticeRecord, 'member' | 'detail'> {
     default:
       return event satisfies never
   }
-}
-
-function orNull(text: string): string | null {
-  return text === '' ? null : text
 }

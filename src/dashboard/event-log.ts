@@ -3,10 +3,10 @@
  * position in the log, so a slow reader costs no memory. A reader that falls behind the oldest
  * event restarts with a snapshot.
  */
+import type { NumberedEvent } from './page-state.ts'
 import type { EventRecord } from './records.ts'
 
-interface LoggedEvent {
-  readonly event: EventRecord
+interface LoggedEvent extends NumberedEvent {
   /** Created for the first reader that needs it. */
   text: string | undefined
 }
@@ -18,6 +18,7 @@ export class EventLog {
   readonly #entries: LoggedEvent[] = []
   /** The number of the last event. */
   #last = 0
+  #total = 0
 
   constructor(epoch: string, limit = 1_024) {
     this.#epoch = epoch
@@ -28,9 +29,15 @@ export class EventLog {
     return this.#last
   }
 
+  /** The number of all events so far, including the evicted ones. */
+  get total(): number {
+    return this.#total
+  }
+
   add(event: EventRecord): void {
     this.#last += 1
-    this.#entries.push({ event, text: undefined })
+    this.#total += 1
+    this.#entries.push({ seq: this.#last, event, text: undefined })
     // Many entries are removed at a time, since each removal moves all others.
     if (this.#entries.length >= this.#limit * 2) this.#entries.splice(0, this.#limit)
   }
@@ -46,6 +53,11 @@ export class EventLog {
     return this.#entries.slice(-count).map(({ event }) => event)
   }
 
+  /** The same with their numbers. */
+  numbered(count: number): NumberedEvent[] {
+    return this.#entries.slice(-count).map(({ seq, event }) => ({ seq, event }))
+  }
+
   /**
    * All events after `seq`, as one string of server-sent events. Undefined if some were evicted.
    */
@@ -55,7 +67,7 @@ export class EventLog {
     let text = ''
     for (let i = this.#entries.length - missing; i < this.#entries.length; i++) {
       const entry = this.#entries[i]
-      entry.text ??= this.message(this.#last - this.#entries.length + i + 1, entry.event)
+      entry.text ??= this.message(entry.seq, entry.event)
       text += entry.text
     }
     return text

@@ -1,14 +1,12 @@
 /**
- * The readers of the event stream. Each text is written once and shared by all readers. A reader
- * that does not read keeps its position in the log, and nothing is sent to it until it continues.
+ * The readers of a stream of server-sent events. Each text is written once and shared by all readers. A
+ * reader that does not read keeps its position, and nothing is sent to it until it continues.
  * After a while it is disconnected.
  */
 import type { ServerResponse } from 'node:http'
 import { isServerClosed } from './closing-server.ts'
-import type { ClusterView } from './cluster-view.ts'
 import { HEARTBEAT_INTERVAL_MS } from './protocol.ts'
 
-const MAX_READERS = 1_024
 const BATCH_DELAY_MS = 50
 const HEARTBEAT = Buffer.from(':\n\n')
 /**
@@ -18,40 +16,46 @@ const HEARTBEAT = Buffer.from(':\n\n')
 const CLOSE_POLL_INTERVAL_MS = 250
 /** Milliseconds without progress after which a reader is disconnected. */
 const STALL_TIMEOUT_MS = 30_000
-/** Milliseconds for which a snapshot is reused. Later changes follow as events. */
-const SNAPSHOT_TTL_MS = 1_000
 
-interface StreamClient {
+export interface StreamStep<Position> {
+  readonly chunks: readonly Buffer[]
+  /** That of a reader that has got these chunks. */
+  readonly position: Position
+}
+
+export interface StreamSource<Position> {
+  /** What a reader at this position lacks, if anything. A new reader has no position. */
+  after(position: Position | undefined): StreamStep<Position> | undefined
+  /** The last reader has gone. */
+  release(): void
+}
+
+interface StreamClient<Position> {
   readonly response: ServerResponse
-  /** The number of the last event that was sent; -1 if the reader needs a snapshot. */
-  position: number
+  readonly isAllowed: () => boolean
+  position: Position | undefined
   /** The time since which its buffers are full; 0 if they are not. */
   blockedAt: number
 }
 
-export class EventStreams {
-  readonly #view: ClusterView
-  readonly #readers = new Set<StreamClient>()
-  #snapshot = { number: -1, at: 0, bytes: Buffer.alloc(0) }
+export class EventStreams<Position> {
+  readonly #source: StreamSource<Position>
+  readonly #readers = new Set<StreamClient<Position>>()
   #gathering: NodeJS.Timeout | undefined
   #heartbeat: NodeJS.Timeout | undefined
   #looking: NodeJS.Timeout | undefined
 
-  constructor(view: ClusterView) {
-    this.#view = view
+  constructor(source: StreamSource<Position>) {
+    this.#source = source
   }
 
-  get isFull(): boolean {
-    return this.#readers.size >= MAX_READERS
+  get size(): number {
+    return this.#readers.size
   }
 
-  get isEmpty(): boolean {
-    return this.#readers.size === 0
-  }
-
-  /** `lastId` is the id of the last event that the reader has from an earlier connection. */
-  add(response: ServerResponse, lastId: string): void {
-    const reader = { response, position: this.#view.log.seqOf(lastId) ?? -1, blockedAt: 0 }
+  /** The stream ends when `isAllowed` returns false. `position` is that from an earlier connection. */
+  add(response: ServerResponse, isAllowed: () => boolean, position?: Position): void {
+    const reader = { response, isAllowed, position, blockedAt: 0 }
     response.writeHead(200, {
       'content-type': 'text/event-stream; charset=utf-8',
       // Compression by a proxy would delay events, and so would the buffer of nginx.
@@ -64,84 +68,71 @@ export class EventStreams {
     response.write('retry: 1000\n\n')
     this.#readers.add(reader)
     this.#heartbeat ??= setInterval(() => this.#beat(), HEARTBEAT_INTERVAL_MS).unref()
-    this.#looking ??= setInterval(() => this.#endOfClosedServers(), CLOSE_POLL_INTERVAL_MS).unref()
+    this.#looking ??= setInterval(() => this.endUnwanted(), CLOSE_POLL_INTERVAL_MS).unref()
     response.on('drain', () => {
       reader.blockedAt = 0
-      this.#write(reader)
+      if (this.#readers.has(reader)) this.#write(reader, this.#source.after(reader.position))
     })
     response.on('close', () => this.#remove(reader))
-    this.#write(reader)
+    this.#write(reader, this.#source.after(position))
     // It tells a reader that has missed nothing that its state is current.
     if (reader.blockedAt === 0) this.#send(reader, HEARTBEAT)
   }
 
-  /** Called after new events. */
+  /** Called when the source may have more. */
   onChanged(): void {
-    if (this.isEmpty) return
+    if (this.size === 0) return
     this.#gathering ??= setTimeout(() => {
       this.#gathering = undefined
       this.#writeAll()
     }, BATCH_DELAY_MS).unref()
   }
 
+  /** Ends the streams whose session is over, or whose server is closing. */
+  endUnwanted(): void {
+    for (const reader of this.#readers)
+      if (!reader.isAllowed() || isServerClosed(reader.response)) this.#end(reader)
+  }
+
   close(): void {
-    for (const { response } of this.#readers) response.end()
+    for (const reader of this.#readers) this.#end(reader)
+  }
+
+  #end(reader: StreamClient<Position>): void {
+    this.#remove(reader)
+    // A reader that does not read would keep its connection forever.
+    if (reader.blockedAt > 0) reader.response.destroy()
+    else reader.response.end()
+  }
+
+  #remove(reader: StreamClient<Position>): void {
+    if (!this.#readers.delete(reader) || this.size > 0) return
     clearTimeout(this.#gathering)
-    this.#stopTimers()
-  }
-
-  #remove(reader: StreamClient): void {
-    this.#readers.delete(reader)
-    if (!this.isEmpty) return
-    this.#stopTimers()
-    this.#snapshot = { number: -1, at: 0, bytes: Buffer.alloc(0) }
-  }
-
-  #stopTimers(): void {
     clearInterval(this.#heartbeat)
     clearInterval(this.#looking)
+    this.#gathering = undefined
     this.#heartbeat = undefined
     this.#looking = undefined
-  }
-
-  #endOfClosedServers(): void {
-    for (const { response } of this.#readers) if (isServerClosed(response)) response.end()
+    this.#source.release()
   }
 
   #writeAll(): void {
     // Most readers have the same position, and share one buffer.
-    const written = new Map<number, Buffer | undefined>()
+    const steps = new Map<Position | undefined, StreamStep<Position> | undefined>()
     for (const reader of this.#readers) {
-      if (!written.has(reader.position)) written.set(reader.position, this.#after(reader.position))
-      this.#write(reader, written.get(reader.position))
+      if (reader.blockedAt > 0) continue
+      if (!steps.has(reader.position)) steps.set(reader.position, this.#source.after(reader.position))
+      this.#write(reader, steps.get(reader.position))
     }
   }
 
-  #after(position: number): Buffer | undefined {
-    const text = position < 0 ? undefined : this.#view.log.textAfter(position)
-    return text === undefined ? undefined : Buffer.from(text)
+  #write(reader: StreamClient<Position>, step: StreamStep<Position> | undefined): void {
+    if (step === undefined) return
+    reader.position = step.position
+    for (const chunk of step.chunks) if (chunk.length > 0) this.#send(reader, chunk)
   }
 
-  #write(reader: StreamClient, events = this.#after(reader.position)): void {
-    if (reader.blockedAt > 0) return
-    if (events === undefined) return this.#writeSnapshot(reader)
-    reader.position = this.#view.log.last
-    if (events.length > 0) this.#send(reader, events)
-  }
-
-  #writeSnapshot(reader: StreamClient): void {
-    const now = Date.now()
-    const { log } = this.#view
-    if (now - this.#snapshot.at > SNAPSHOT_TTL_MS || log.textAfter(this.#snapshot.number) === undefined) {
-      const text = log.message(log.last, this.#view.snapshot(now), 'snapshot')
-      this.#snapshot = { number: log.last, at: now, bytes: Buffer.from(text) }
-    }
-    reader.position = this.#snapshot.number
-    this.#send(reader, this.#snapshot.bytes)
-    if (reader.blockedAt === 0 && reader.position < log.last) this.#write(reader)
-  }
-
-  #send(reader: StreamClient, bytes: Buffer): void {
+  #send(reader: StreamClient<Position>, bytes: Buffer): void {
     if (!reader.response.write(bytes)) reader.blockedAt = Date.now()
   }
 
@@ -150,7 +141,7 @@ export class EventStreams {
     const now = Date.now()
     for (const reader of this.#readers) {
       if (reader.blockedAt === 0) this.#send(reader, HEARTBEAT)
-      else if (now - reader.blockedAt > STALL_TIMEOUT_MS) reader.response.destroy()
+      else if (now - reader.blockedAt > STALL_TIMEOUT_MS) this.#end(reader)
     }
   }
 }

@@ -2,17 +2,14 @@
  * The dashboard's routes: the page, the API under `v1/`, and the exchange of the token for a
  * cookie.
  */
-import { createHash, timingSafeEqual } from 'node:crypto'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Cluster } from '../cluster/cluster.ts'
-import { type AccessRules, accessOf, cookieOf, type Secrets } from './access.ts'
+import { type AccessRules, accessOf } from './access.ts'
 import { ClusterWatch } from './cluster-watch.ts'
 import { sendJson } from './health.ts'
 import { loadPage } from './page.ts'
-import { REFUSALS, type Refusal, SESSION_HEADER } from './protocol.ts'
-
-/** 30 days. */
-const COOKIE_MAX_AGE_SECONDS = 2_592_000
+import { PAGE_STREAM_PATH, REFUSALS, type Refusal } from './protocol.ts'
+import { type Session, Sessions } from './sessions.ts'
 
 const HEADERS = {
   'cache-control': 'no-store',
@@ -24,10 +21,13 @@ const HEADERS = {
 export class HttpInterface {
   readonly #rules: AccessRules
   readonly #watch: ClusterWatch
+  /** Undefined without a token. */
+  readonly #sessions: Sessions | undefined
 
   constructor(cluster: Cluster, rules: AccessRules) {
     this.#rules = rules
-    this.#watch = new ClusterWatch(cluster)
+    this.#watch = new ClusterWatch(cluster, rules.token !== undefined)
+    this.#sessions = rules.token === undefined ? undefined : new Sessions(rules.token)
   }
 
   /** Serves a request for a dashboard path. Returns false for other paths. */
@@ -37,6 +37,7 @@ export class HttpInterface {
     if (
       !isPage &&
       !isSession &&
+      path !== PAGE_STREAM_PATH &&
       !/^\/v1\/(members(\/[^/]+)?|coordinates|links|messaging|presences|objects|events)$/.test(path)
     )
       return false
@@ -52,15 +53,19 @@ export class HttpInterface {
       return true
     }
     const { headers, httpVersion, socket } = request
-    const access = accessOf({ headers, httpVersion, address: socket.remoteAddress }, this.#rules, secrets)
+    const session = this.#sessions?.find(headers.cookie ?? '', Date.now())
+    const visit = { headers, httpVersion, address: socket.remoteAddress, hasSession: session !== undefined }
+    const access = accessOf(visit, this.#rules)
     if (access !== 'granted') refuse(response, access)
-    else if (isSession) this.#setCookie(request, response)
+    else if (isSession) this.#changeSession(session, request, response)
     else if (this.#watch.isOver) refuse(response, 'shutDown')
-    else await this.#show(path, request, response)
+    else if (path === '/v1/events' || path === PAGE_STREAM_PATH)
+      this.#stream(path, session, request, response)
+    else await this.#show(path, response)
     return true
   }
 
-  async #show(path: string, request: IncomingMessage, response: ServerResponse): Promise<void> {
+  async #show(path: string, response: ServerResponse): Promise<void> {
     const { view } = this.#watch
     if (path === '/v1/members') {
       const { self, now, members } = view.snapshot(Date.now())
@@ -71,19 +76,24 @@ export class HttpInterface {
     else if (path === '/v1/messaging') sendJson(response, 200, await this.#watch.messaging())
     else if (path === '/v1/presences') sendJson(response, 200, { presences: this.#watch.presences() })
     else if (path === '/v1/objects') sendJson(response, 200, { kinds: this.#watch.objectKinds() })
-    else if (path === '/v1/events') this.#showEvents(request, response)
     else await this.#showMember(path.slice('/v1/members/'.length), response)
   }
 
-  #showEvents(request: IncomingMessage, response: ServerResponse): void {
-    const { streams } = this.#watch
-    if (this.#rules.token !== undefined) response.setHeader(SESSION_HEADER, 'token')
-    if (streams.isFull) {
+  #stream(
+    path: string,
+    session: Session | undefined,
+    request: IncomingMessage,
+    response: ServerResponse,
+  ): void {
+    const watch = this.#watch
+    const isAllowed = () => session === undefined || this.#sessions?.isOpen(session, Date.now()) === true
+    if (watch.isFull) {
       response.setHeader('retry-after', '10')
       refuse(response, 'full')
     } else if (request.method === 'HEAD')
       response.writeHead(200, { 'content-type': 'text/event-stream' }).end()
-    else streams.add(response, String(request.headers['last-event-id'] ?? ''))
+    else if (path === PAGE_STREAM_PATH) watch.addPageReader(response, isAllowed)
+    else watch.addLogReader(response, isAllowed, String(request.headers['last-event-id'] ?? ''))
   }
 
   async #showMember(encoded: string, response: ServerResponse): Promise<void> {
@@ -96,17 +106,17 @@ export class HttpInterface {
     sendJson(response, 200, { member, path, history, links })
   }
 
-  /** POST replaces the token by a cookie, which scripts of the page cannot read. DELETE removes it. */
-  #setCookie(request: IncomingMessage, response: ServerResponse): void {
-    if (this.#rules.token !== undefined) {
-      const { name, value } = cookieOf(this.#rules.token, secrets)
-      const [content, maxAge] = request.method === 'POST' ? [value, COOKIE_MAX_AGE_SECONDS] : ['', 0]
-      const secure = isOverHttps(request) ? '; Secure' : ''
-      response.setHeader(
-        'set-cookie',
-        `${name}=${content}; HttpOnly; SameSite=Strict; Max-Age=${maxAge}${secure}`,
-      )
+  /**
+   * POST exchanges the token for a cookie, and DELETE ends its session. A session cannot begin another one,
+   * which would outlast its sign-out.
+   */
+  #changeSession(session: Session | undefined, request: IncomingMessage, response: ServerResponse): void {
+    const isSignOut = request.method === 'DELETE'
+    if (this.#sessions !== undefined && (isSignOut || session === undefined)) {
+      const cookie = isSignOut ? this.#sessions.end(session) : this.#sessions.begin(Date.now())
+      response.setHeader('set-cookie', isOverHttps(request) ? `${cookie}; Secure` : cookie)
     }
+    if (isSignOut) this.#watch.onSessionEnded()
     response.writeHead(204).end()
   }
 }
@@ -132,15 +142,6 @@ async function sendPage({ headers }: IncomingMessage, response: ServerResponse):
     ...(isZipped && { 'content-encoding': 'gzip' }),
   })
   response.end(isZipped ? gzipped : html)
-}
-
-const secrets: Secrets = {
-  digest: (text) => createHash('sha256').update(text).digest('hex'),
-  isSame: (one, other) => timingSafeEqual(hashOf(one), hashOf(other)),
-}
-
-function hashOf(text: string): Buffer {
-  return createHash('sha256').update(text).digest()
 }
 
 function decoded(text: string): string | undefined {

@@ -3,8 +3,8 @@
 /** An idle stream of events gets a comment this often, so that its reader can tell it from a dead one. */
 export const HEARTBEAT_INTERVAL_MS = 5_000
 
-/** A header of the stream of events. It is present if the dashboard has a token, so that a reader can sign out. */
-export const SESSION_HEADER = 'folkmoot-session'
+/** The stream of `page-state.ts`. It is not a part of the documented API. */
+export const PAGE_STREAM_PATH = '/v1/page-stream'
 
 /** The page recognizes these by their text, since a proxy can respond with the same status. */
 export const REFUSALS = {

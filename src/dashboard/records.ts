@@ -86,7 +86,7 @@ export interface MessagingRecord {
 /** A topic of `requestAny()` that the serving process calls or handles. */
 export interface JobRecord {
   readonly topic: string
-  /** Null unless the process has sent jobs that are under way. */
+  /** Null unless the process has sent jobs that are under way, or one has just failed. */
   readonly queue: {
     readonly waitingJobs: number
     readonly oldestWaitMs: number
@@ -125,6 +125,12 @@ export interface KindRecord {
   readonly waiting: number
   readonly hung: number
   readonly unsaved: number
+  /** Writes to the storage that have failed since the last one that succeeded. */
+  readonly failedWrites: number
+  /** Alarms that are late, or keep failing. */
+  readonly overdueAlarms: number
+  /** What is wrong with the kind in this process, in one sentence; null if nothing is. */
+  readonly trouble: string | null
 }
 
 /** One change of a member, with the member that suspected it. */
@@ -137,14 +143,6 @@ export interface HistoryRecord {
   readonly confirmations: number
   /** How a death was known; null for other changes. */
   readonly evidence: string | null
-}
-
-/** One member with all that is known of it. */
-export interface DetailsRecord {
-  readonly member: MemberRecord
-  readonly path: PathRecord | null
-  readonly history: readonly HistoryRecord[]
-  readonly links: readonly LinkRecord[]
 }
 
 export type MemberChangeType =

@@ -1,11 +1,11 @@
 /**
- * Parses the server-sent events of `/v1/events`. The page cannot use `EventSource`, which hides
+ * Parses the server-sent events of the page. The page cannot use `EventSource`, which hides
  * both the status of a failed request and the heartbeats.
  */
 
-export type StreamMessage =
-  | { readonly type: 'heartbeat' }
-  | { readonly type: 'snapshot' | 'event'; readonly id: string; readonly data: string }
+export type StreamMessage = 'heartbeat' | { readonly data: string }
+
+const DATA = 'data: '
 
 export class EventStreamParser {
   #unfinished = ''
@@ -19,10 +19,6 @@ export class EventStreamParser {
 }
 
 function messagesOf(block: string): StreamMessage[] {
-  if (block === ':') return [{ type: 'heartbeat' }]
-  const lines = block.split('\n')
-  const field = (name: string) => lines.find((line) => line.startsWith(`${name}: `))?.slice(name.length + 2)
-  const data = field('data')
-  if (data === undefined) return []
-  return [{ type: field('event') === 'snapshot' ? 'snapshot' : 'event', id: field('id') ?? '', data }]
+  if (block === ':') return ['heartbeat']
+  return block.startsWith(DATA) ? [{ data: block.slice(DATA.length) }] : []
 }

@@ -1,6 +1,8 @@
 /** Why a request of the page has failed, in words for an operator. */
 import { REFUSALS, type Refusal } from '../protocol.ts'
 
+/** A slower response means that the connection is dead. */
+export const REQUEST_TIMEOUT_MS = 10_000
 const MAX_ERROR_CHARS = 200
 
 const PROXY_STATUSES: Readonly<Record<number, string>> = {
@@ -29,11 +31,19 @@ export function failureOfResponse(status: number, body: string): Failure {
   return new Failure(`${reason} (HTTP ${status})`, error)
 }
 
-/** For anything that a request, or the parsing of its response, has thrown. */
+export function failureOfRefusal(refusal: Refusal): Failure {
+  const { error } = REFUSALS[refusal]
+  return new Failure(error, error)
+}
+
+/** For anything that a request has thrown. */
 export function failureOf(thrown: unknown): Failure {
   if (thrown instanceof Failure) return thrown
-  if (thrown instanceof SyntaxError) return invalidResponse()
   return new Failure('No connection to the server')
+}
+
+export function noResponse(): Failure {
+  return new Failure('The server does not respond')
 }
 
 export function invalidResponse(): Failure {

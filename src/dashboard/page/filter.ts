@@ -1,8 +1,14 @@
 /**
  * The filter of the member list. `role=db` matches that value of that tag, and `role=` any value.
- * Any other term matches a whole status, or a part of a name, an address or a tag. Case is ignored.
+ * Any other term matches a whole status, or a part of a name, an address or a tag. Case and
+ * the Unicode form are ignored.
  */
+import { DRAIN_TAG, STALL_TAG, STARTING_TAG } from '../../options/reserved-tags.ts'
+import { CONDITIONS } from '../page-state.ts'
 import type { MemberRecord } from '../records.ts'
+
+/** A member keeps these after it has left or failed, so the name of a status does not match them. */
+const STATUS_TAGS = [DRAIN_TAG, STALL_TAG, STARTING_TAG].map((tag) => `${tag}=true`)
 
 export interface Term {
   readonly text: string
@@ -10,7 +16,7 @@ export interface Term {
   readonly isExcluded: boolean
 }
 
-/** The texts of a member in lower case. */
+/** The texts of a member as `folded()` returns them. */
 export interface Searchable {
   readonly nameAndAddress: string
   /** Each as `role=db`. */
@@ -19,7 +25,7 @@ export interface Searchable {
 
 /** Spaces separate the terms, except between double quotes. */
 export function parseFilter(filter: string): Term[] {
-  const words = filter.toLowerCase().match(/(?:[^\s"]|"[^"]*"?)+/g) ?? []
+  const words = folded(filter).match(/(?:[^\s"]|"[^"]*"?)+/g) ?? []
   return words
     .map((word) => ({ text: word.replace(/^-|"/g, ''), isExcluded: word.startsWith('-') }))
     .filter(({ text }) => text !== '')
@@ -27,9 +33,13 @@ export function parseFilter(filter: string): Term[] {
 
 export function searchableOf({ name, address, port, tags }: MemberRecord): Searchable {
   return {
-    nameAndAddress: `${name}\n${address}:${port}`.toLowerCase(),
-    tags: Object.entries(tags).map(([tag, value]) => `${tag}=${value}`.toLowerCase()),
+    nameAndAddress: folded(`${name}\n${address}:${port}`),
+    tags: Object.entries(tags).map(([tag, value]) => folded(`${tag}=${value}`)),
   }
+}
+
+function folded(text: string): string {
+  return text.toLowerCase().normalize('NFC')
 }
 
 export function matchesAll(terms: readonly Term[], member: Searchable, status: string): boolean {
@@ -38,6 +48,8 @@ export function matchesAll(terms: readonly Term[], member: Searchable, status: s
 
 function matches(text: string, { nameAndAddress, tags }: Searchable, status: string): boolean {
   if (text === status || nameAndAddress.includes(text)) return true
+  if (CONDITIONS.some((one) => one === text))
+    return tags.some((tag) => tag.includes(text) && !STATUS_TAGS.includes(tag))
   const equalsAt = text.indexOf('=')
   if (equalsAt < 0) return tags.some((tag) => tag.includes(text))
   return equalsAt === text.length - 1 ? tags.some((tag) => tag.startsWith(text)) : tags.includes(text)

@@ -1,42 +1,13 @@
-/** The members as the page lists them: kept up to date by events, filtered and sorted. */
-import { DRAIN_TAG, STALL_TAG, STARTING_TAG } from '../../options/reserved-tags.ts'
-import {
-  type EventRecord,
-  isGone,
-  type MemberRecord,
-  OPEN_PATHS,
-  type PathRecord,
-  type SnapshotRecord,
-} from '../records.ts'
+/** The members as the page lists them: filtered and sorted. */
+import { CONDITIONS, type Condition, type PageMember } from '../page-state.ts'
+import { isGone, type PathRecord } from '../records.ts'
 import { matchesAll, parseFilter, type Searchable, searchableOf } from './filter.ts'
 
-/** The most urgent first. */
-export const CONDITIONS = [
-  'failed',
-  'suspect',
-  'half-open',
-  'stalled',
-  'leaving',
-  'draining',
-  'starting',
-  'alive',
-  'left',
-] as const
-
-/**
- * The status of a member, with the reason why it is not ready, and with what only the serving
- * member detects: a suspicion, or probes that come back on detours.
- */
-export type Condition = (typeof CONDITIONS)[number]
-
-/** A member in the list. A change makes a new row, so that equal rows are the same object. */
 export interface Row {
-  readonly member: MemberRecord
+  readonly member: PageMember
   readonly condition: Condition
-  /** Undefined until it is loaded, and for a member that is gone. */
+  /** Undefined until it is measured, and for a member that is gone. */
   readonly path: PathRecord | undefined
-  /** The member that suspects it; null if that is not known, undefined if no member does. */
-  readonly suspectedBy: string | null | undefined
   /** The name for sorting: `web-10` comes after `web-9`. */
   readonly sortName: string
   readonly searchable: Searchable
@@ -52,8 +23,17 @@ export interface Selection {
   readonly isReversed: boolean
 }
 
+/** Most members are the same objects as in the table before. */
+const knownRows = new WeakMap<PageMember, Row>()
+
 export class PageMemberTable {
   readonly #rows = new Map<string, Row>()
+
+  constructor(members: Iterable<PageMember>, paths: readonly PathRecord[]) {
+    const pathsByName = new Map(paths.map((path) => [path.name, path]))
+    for (const member of members)
+      this.#rows.set(member.name, rowOf(member, isGone(member) ? undefined : pathsByName.get(member.name)))
+  }
 
   get size(): number {
     return this.#rows.size
@@ -65,34 +45,6 @@ export class PageMemberTable {
 
   all(): Iterable<Row> {
     return this.#rows.values()
-  }
-
-  replace({ members, events }: SnapshotRecord): void {
-    const before = new Map(this.#rows)
-    this.#rows.clear()
-    for (const member of members) {
-      this.#rows.set(member.name, rowOf(member, before.get(member.name)?.path, undefined))
-    }
-    // Suspicions that are still open began with one of these events.
-    for (const event of events) this.#applySuspicion(event, event.at)
-  }
-
-  apply(event: EventRecord): void {
-    if (!('members' in event)) return this.#applySuspicion(event)
-    for (const member of event.members) {
-      if (event.type === 'member-reap') this.#rows.delete(member.name)
-      else this.#rows.set(member.name, rowOf(member, this.#rows.get(member.name)?.path, undefined))
-    }
-  }
-
-  /** Takes over round trips and paths of all members. */
-  locate(paths: readonly PathRecord[]): void {
-    for (const path of paths) {
-      const row = this.#rows.get(path.name)
-      if (row === undefined || isGone(row.member)) continue
-      const condition = conditionOf(row.member, path, row.suspectedBy)
-      this.#rows.set(path.name, { ...row, path, condition })
-    }
   }
 
   /** How many members are in each condition. */
@@ -129,17 +81,6 @@ export class PageMemberTable {
       return sortedBy === 'name' ? byName * direction : byName
     })
   }
-
-  /** `changedBefore`: the member counts as suspected only if it has not changed since. */
-  #applySuspicion(event: EventRecord, changedBefore = Number.POSITIVE_INFINITY): void {
-    if (event.type !== 'suspect' && event.type !== 'refuted') return
-    const row = this.#rows.get(event.member)
-    if (row === undefined || (row.member.changedAt ?? 0) > changedBefore) return
-    this.#rows.set(
-      event.member,
-      rowOf(row.member, row.path, event.type === 'suspect' ? event.accuser : undefined),
-    )
-  }
 }
 
 const UNKNOWN = Number.POSITIVE_INFINITY
@@ -152,26 +93,13 @@ const RANKS: Readonly<Record<Column, (row: Row) => number>> = {
   change: ({ member }) => (member.changedAt === null ? UNKNOWN : -member.changedAt),
 }
 
-function rowOf(
-  member: MemberRecord,
-  path: PathRecord | undefined,
-  suspectedBy: string | null | undefined,
-): Row {
-  const condition = conditionOf(member, path, suspectedBy)
-  const sortName = member.name.toLowerCase().replace(/\d+/g, (digits) => digits.padStart(12, '0'))
-  const searchable = searchableOf(member)
-  return { member, condition, path: isGone(member) ? undefined : path, suspectedBy, sortName, searchable }
-}
-
-function conditionOf(
-  { status, tags }: MemberRecord,
-  path: PathRecord | undefined,
-  suspectedBy: string | null | undefined,
-): Condition {
-  if (status !== 'alive') return status
-  if (suspectedBy !== undefined) return 'suspect'
-  if (!OPEN_PATHS.includes(path?.path ?? null)) return 'half-open'
-  if (tags[STALL_TAG] === 'true') return 'stalled'
-  if (tags[DRAIN_TAG] === 'true') return 'draining'
-  return tags[STARTING_TAG] === 'true' ? 'starting' : 'alive'
+function rowOf(member: PageMember, path: PathRecord | undefined): Row {
+  const known = knownRows.get(member)
+  if (known !== undefined && known.path === path) return known
+  const sortName =
+    known?.sortName ?? member.name.toLowerCase().replace(/\d+/g, (digits) => digits.padStart(12, '0'))
+  const searchable = known?.searchable ?? searchableOf(member)
+  const row = { member, condition: member.condition, path, sortName, searchable }
+  knownRows.set(member, row)
+  return row
 }

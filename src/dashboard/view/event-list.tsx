@@ -1,26 +1,26 @@
 /** The last events of the cluster, the newest first. */
 import { eventParts, toneOf } from '../page/event-text.ts'
 import type { EventRecord } from '../records.ts'
-import { feed } from './feed.ts'
 import { Freshness } from './freshness.tsx'
-import { events } from './store.ts'
+import { events, feed, hasOlderEvents, origin } from './store.ts'
 import { MemberLink, Moment, Name } from './texts.tsx'
 
 const MAX_QUOTE_CHARS = 200
 
 export function EventList() {
-  const since = feed.value?.since
+  const since = origin.value?.since
   return (
-    <section class="card events" aria-labelledby="events-title" data-state={feed.state.value}>
+    <section class="card events" aria-labelledby="events-title" data-state={feed.status.value}>
       <h2 id="events-title">Events</h2>
-      <Freshness of={feed} subject="events" />
+      <Freshness subject="events" />
       <ol class="log">
-        {events.value.map(({ key, event }) => (
-          <li key={key} data-tone={toneOf(event)}>
+        {events.value?.toReversed().map(({ seq, event }) => (
+          <li key={`${origin.value?.id} ${seq}`} data-tone={toneOf(event)}>
             <Moment at={event.at} />
             <EventText event={event} />
           </li>
         ))}
+        {hasOlderEvents.value && <li class="faint">Older events are not shown.</li>}
         {since !== undefined && (
           <li class="faint">
             <Moment at={since} />

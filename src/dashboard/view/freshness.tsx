@@ -1,57 +1,40 @@
-/** Says that a piece of the page is loading, old or failed. For a current one it shows nothing. */
+/** Says that a piece of the page is loading, old or failed. While the feed is current, it shows nothing. */
 import type { ComponentChildren } from 'preact'
 import { durationText } from '../page/durations.ts'
-import type { Reading } from '../page/reading.ts'
-import { feed } from './feed.ts'
+import { feed } from './store.ts'
 
 interface Props {
-  of: Reading<unknown>
-  /** What the reading holds, in lower case. */
+  /** What the piece shows, in lower case. */
   subject: string
 }
 
-export function Freshness({ of: reading, subject }: Props) {
-  const state = reading.state.value
-  if (state === 'current') return null
-  if (state === 'loading') return <p class="freshness">Loading {subject}…</p>
-  const reason = reasonOf(reading)
-  // The top of the page has the reason of the feed.
-  const isExplained = state === 'old' && feed.state.value !== 'current' && reason === reasonOf(feed)
+/** The top of the page has the reason. */
+export function Freshness({ subject }: Props) {
+  const status = feed.status.value
+  if (status === 'current') return null
+  if (status === 'loading') return <p class="freshness">Loading {subject}…</p>
   return (
-    <p class="freshness" data-state={state}>
-      {state === 'old'
-        ? `Last known ${subject}, ${durationText(reading.ageMs)} old.`
+    <p class="freshness" data-state={status}>
+      {status === 'old'
+        ? `Last known ${subject}, ${durationText(feed.ageMs)} old.`
         : `Cannot load ${subject}.`}
-      {!isExplained && ` ${reason}.`}
     </p>
   )
 }
 
-export function reasonOf({ failure }: Reading<unknown>): string {
-  return failure?.message ?? 'Waiting for the server'
-}
-
-interface OptionalPieceProps extends Props {
+interface PieceProps extends Props {
+  id: string
   label: string
   class: string
-  isEmpty: boolean
   children: ComponentChildren
 }
 
-/** A piece that many processes lack. An empty one appears only if its request fails while the feed works. */
-export function OptionalPiece({
-  of: reading,
-  subject,
-  label,
-  isEmpty,
-  children,
-  ...rest
-}: OptionalPieceProps) {
-  if (isEmpty && (reading.failure === undefined || feed.state.value !== 'current')) return null
+/** A piece about the serving process. The list of troubles at the top of the page leads to it. */
+export function Piece({ id, subject, label, children, ...rest }: PieceProps) {
   return (
-    <section class={rest.class} aria-label={label} data-state={reading.state.value}>
-      <Freshness of={reading} subject={subject} />
-      {!isEmpty && children}
+    <section id={id} class={rest.class} aria-label={label} data-state={feed.status.value} tabIndex={-1}>
+      <Freshness subject={subject} />
+      {children}
     </section>
   )
 }

@@ -1,13 +1,14 @@
 /** The top of the page: whose view it is, and whether that is live. */
 import { useSignal } from '@preact/signals'
+import { useEffect } from 'preact/hooks'
 import { failureOf } from '../page/failure.ts'
-import type { ReadingState } from '../page/reading.ts'
-import { canSignOut, feed, isFeedDown, signOut } from './feed.ts'
-import { reasonOf } from './freshness.tsx'
-import { hasBegunAnew, self } from './store.ts'
-import { Ago, Name } from './texts.tsx'
+import type { FeedStatus } from '../page/feed.ts'
+import { signOut } from './session.ts'
+import { feed, isFeedDown, origin } from './store.ts'
+import { Ago, ProcessName } from './texts.tsx'
+import { Troubles } from './troubles.tsx'
 
-const CONNECTIONS: Readonly<Record<ReadingState, string>> = {
+const CONNECTIONS: Readonly<Record<FeedStatus, string>> = {
   loading: 'connecting…',
   current: 'live',
   old: 'not live',
@@ -16,6 +17,11 @@ const CONNECTIONS: Readonly<Record<ReadingState, string>> = {
 
 export function Header() {
   const signOutFailure = useSignal<string | undefined>(undefined)
+  const status = feed.status.value
+  useEffect(() => {
+    // Its reason is outdated when the page is live again.
+    if (status === 'current') signOutFailure.value = undefined
+  }, [status, signOutFailure])
   const onSignOut = () =>
     signOut().catch((error) => {
       signOutFailure.value = failureOf(error).message
@@ -27,15 +33,16 @@ export function Header() {
           <Logo />
           <span>Folkmoot</span>
         </h1>
-        {self.value !== '' && (
+        {origin.value !== undefined && (
           <p class="viewer">
-            as <Name text={self.value} /> sees it
+            as <ProcessName /> sees it
           </p>
         )}
-        <p class="connection" role="status" data-state={feed.state.value}>
-          {CONNECTIONS[feed.state.value]}
+        <Troubles />
+        <p class="connection" role="status" data-state={status}>
+          {CONNECTIONS[status]}
         </p>
-        {canSignOut.value && (
+        {origin.value?.hasToken && (
           <button type="button" onClick={onSignOut}>
             Sign out
           </button>
@@ -43,7 +50,7 @@ export function Header() {
       </header>
       {isFeedDown.value && (
         <p class="card banner problem" role="alert">
-          {reasonOf(feed)}. Trying again…
+          {feed.failure.value?.message ?? 'Waiting for the server'}. Trying again…
         </p>
       )}
       {signOutFailure.value !== undefined && (
@@ -51,7 +58,7 @@ export function Header() {
           You are still signed in. {signOutFailure.value}.
         </p>
       )}
-      {hasBegunAnew.value && <NewView />}
+      {feed.hasBegunAnew.value && <NewView />}
     </>
   )
 }
@@ -60,14 +67,14 @@ function NewView() {
   return (
     <p class="card banner">
       <span>
-        This view began anew <Ago at={feed.value?.since ?? null} />: the serving process has restarted, or
+        This view began anew <Ago at={origin.value?.since ?? null} />: the serving process has restarted, or
         another one responds. Earlier events are not known.
       </span>
       <button
         type="button"
         class="link"
         onClick={() => {
-          hasBegunAnew.value = false
+          feed.hasBegunAnew.value = false
         }}
       >
         Dismiss

@@ -3,7 +3,7 @@ import { durationText } from '../page/durations.ts'
 import type { JobRecord } from '../records.ts'
 import { Name } from './texts.tsx'
 
-const MAX_SHOWN_CHARS = { topic: 64, finding: 400 } as const
+const MAX_FINDING_CHARS = 400
 
 export function JobList({ jobs }: { jobs: readonly JobRecord[] }) {
   if (jobs.length === 0) return null
@@ -32,7 +32,7 @@ function TopicRows({ topic, queue, places, findings }: JobRecord) {
     <tbody>
       <tr>
         <th scope="row">
-          <Name text={topic} limit={MAX_SHOWN_CHARS.topic} />
+          <Name text={topic} />
         </th>
         <td data-label="Waiting">{queue?.waitingJobs.toLocaleString() ?? '–'}</td>
         <td data-label="Longest wait">{queue?.waitingJobs ? waitText(queue.oldestWaitMs) : '–'}</td>
@@ -45,10 +45,10 @@ function TopicRows({ topic, queue, places, findings }: JobRecord) {
           {places?.limit ? ` of ${places.limit}` : ''}
         </td>
       </tr>
-      {findings.map(({ level, cause, text }) => (
-        <tr key={text} data-level={level}>
+      {findings.map(({ level, cause, text }, i) => (
+        <tr key={`${cause} ${i}`} data-level={level}>
           <td colSpan={5}>
-            <strong>{cause}:</strong> <Name text={text} limit={MAX_SHOWN_CHARS.finding} />
+            <strong>{cause}:</strong> <Name text={text} limit={MAX_FINDING_CHARS} />
           </td>
         </tr>
       ))}

@@ -1,8 +1,7 @@
 /** Asks for the token. */
 import { useSignal } from '@preact/signals'
 import { failureOf } from '../page/failure.ts'
-import { signIn } from './feed.ts'
-import { listener } from './store.ts'
+import { signIn } from './session.ts'
 
 export function Login() {
   const token = useSignal('')
@@ -12,7 +11,7 @@ export function Login() {
     event.preventDefault()
     problem.value = ''
     isChecking.value = true
-    await signIn(token.value.trim(), listener).catch((error) => {
+    await signIn(token.value.trim()).catch((error) => {
       problem.value = `${failureOf(error).message}.`
     })
     isChecking.value = false

@@ -2,7 +2,6 @@
 import { render } from 'preact'
 import { useLayoutEffect, useRef } from 'preact/hooks'
 import { EventList } from './event-list.tsx'
-import { barrier, follow } from './feed.ts'
 import { Header } from './header.tsx'
 import { Load } from './load.tsx'
 import { Login } from './login.tsx'
@@ -10,7 +9,7 @@ import { MemberDetails } from './member-details.tsx'
 import { MemberList } from './member-list.tsx'
 import { MemberMap } from './member-map.tsx'
 import { closeDetails, filter, returnFocus, selected, showView, type View, view } from './navigation.ts'
-import { announcement, details, listener } from './store.ts'
+import { announcement, feed } from './store.ts'
 
 const VIEWS: readonly [View, string][] = [
   ['members', 'Members'],
@@ -19,13 +18,13 @@ const VIEWS: readonly [View, string][] = [
 ]
 
 function Page() {
-  if (barrier.value === 'token') return <Login />
-  if (barrier.value === 'closed') return <Closed />
+  if (feed.barrier.value === 'token') return <Login />
+  if (feed.barrier.value === 'closed') return <Closed />
   return <Dashboard />
 }
 
 function Dashboard() {
-  const opened = details.value
+  const opened = selected.value
   const wasOpen = useRef(false)
   useLayoutEffect(() => {
     if (wasOpen.current && opened === undefined) returnFocus()
@@ -34,13 +33,13 @@ function Dashboard() {
   return (
     <div class="page" data-view={opened === undefined ? view.value : 'details'}>
       <Header />
-      <Load />
       <main>
         <MemberList />
         <MemberMap />
         <EventList />
-        {opened !== undefined && <MemberDetails key={opened.name} {...opened} />}
+        {opened !== undefined && <MemberDetails key={opened} name={opened} />}
       </main>
+      <Load />
       <nav aria-label="Views">
         {VIEWS.map(([name, label]) => (
           <button
@@ -75,8 +74,10 @@ function Closed() {
 addEventListener('keydown', (event) => {
   const isTyping = event.target instanceof HTMLInputElement
   if (event.key === 'Escape') {
-    if (selected.value !== undefined) closeDetails()
-    else if (isTyping) filter.value = ''
+    // The browser would empty the search field by itself, and leave the filter as it is.
+    event.preventDefault()
+    if (isTyping && filter.value !== '') filter.value = ''
+    else closeDetails()
   } else if (event.key === '/' && !isTyping && !event.ctrlKey && !event.metaKey) {
     event.preventDefault()
     focusFilter()
@@ -94,4 +95,4 @@ function focusFilter(): void {
 }
 
 render(<Page />, document.body)
-void follow(listener)
+feed.follow()

@@ -1,9 +1,10 @@
 /** Draws the map on its canvas. */
 
 import { EDGE_RADIUS, type Point, type Ring } from '../page/map-layout.ts'
-import { CONDITIONS, type Condition, type Row } from '../page/member-table.ts'
+import type { Row } from '../page/member-table.ts'
 import { type Box, boxAround, overlaps, placeRingLabel } from '../page/ring-labels.ts'
 import type { ShortNames } from '../page/short-names.ts'
+import { CONDITIONS, type Condition } from '../page-state.ts'
 
 interface Drawing {
   readonly spots: readonly { row: Row; point: Point; isChosen: boolean }[]

@@ -2,26 +2,14 @@
 import { useLayoutEffect, useRef } from 'preact/hooks'
 import { rttText } from '../page/durations.ts'
 import { linkText } from '../page/link-text.ts'
-import type { Reading } from '../page/reading.ts'
-import {
-  type DetailsRecord,
-  type HistoryRecord,
-  isGone,
-  type MemberRecord,
-  type Versions,
-} from '../records.ts'
-import { feed } from './feed.ts'
+import type { Row } from '../page/member-table.ts'
+import { type HistoryRecord, isGone, type Versions } from '../records.ts'
 import { Freshness } from './freshness.tsx'
 import { closeDetails } from './navigation.ts'
-import { rowOf, self } from './store.ts'
+import { feed, history, links, removed, self, table } from './store.ts'
 import { addressText, LastChange, Moment, Name, StatusIcon } from './texts.tsx'
 
-interface Props {
-  name: string
-  poll: Reading<DetailsRecord>
-}
-
-export function MemberDetails({ name, poll }: Props) {
+export function MemberDetails({ name }: { name: string }) {
   const closing = useRef<HTMLButtonElement>(null)
   useLayoutEffect(() => closing.current?.focus(), [])
   return (
@@ -32,37 +20,41 @@ export function MemberDetails({ name, poll }: Props) {
       <button ref={closing} type="button" class="close" aria-label="Close" onClick={closeDetails}>
         ✕
       </button>
-      <Content name={name} poll={poll} />
+      <Content name={name} />
     </section>
   )
 }
 
-function Content({ name, poll }: Props) {
-  if (poll.failure?.is('unknownMember'))
-    return <p class="empty">This member is not in the cluster any more.</p>
-  const loaded = poll.value
-  if (loaded !== undefined)
-    return (
-      <div class="scroll" data-state={poll.state.value}>
-        <Freshness of={poll} subject="details" />
-        <Properties {...loaded} />
-        <History history={loaded.history} />
-      </div>
-    )
-  // Until its own request succeeds, the list has a part of the details.
-  const listed = rowOf(name)?.member
+function Content({ name }: { name: string }) {
+  const row = table.value.row(name)
   return (
-    <div class="scroll" data-state={feed.state.value}>
-      {listed !== undefined && <Freshness of={feed} subject="details" />}
-      {listed !== undefined && <Properties member={listed} />}
-      <Freshness of={poll} subject={listed === undefined ? 'details' : 'history and links'} />
+    <div class="scroll" data-state={feed.status.value}>
+      <Freshness subject="details" />
+      {row === undefined ? (
+        <Absence name={name} />
+      ) : (
+        <>
+          <Properties row={row} />
+          <History name={name} />
+        </>
+      )}
     </div>
   )
 }
 
-function Properties({ member, path, links = [] }: Partial<DetailsRecord> & { member: MemberRecord }) {
-  const row = rowOf(member.name)
-  const condition = row?.member.status === member.status ? row.condition : member.status
+/** A process that has just started lists only itself, which says nothing about the other members. */
+function Absence({ name }: { name: string }) {
+  if (removed.value === undefined) return null
+  if (removed.value.includes(name)) return <p class="empty">This member is not in the cluster any more.</p>
+  return (
+    <p class="empty">
+      This member is not known to <Name text={self.value} /> yet.
+    </p>
+  )
+}
+
+function Properties({ row: { member, condition, path } }: { row: Row }) {
+  const ownLinks = links.value?.filter((link) => link.member === member.name) ?? []
   const tags = Object.entries(member.tags)
   return (
     <dl>
@@ -78,7 +70,7 @@ function Properties({ member, path, links = [] }: Partial<DetailsRecord> & { mem
       </dd>
       <dt>Address</dt>
       <dd class="code">{addressText(member)}</dd>
-      {path !== undefined && member.name !== self.value && !isGone(member) && (
+      {member.name !== self.value && !isGone(member) && (
         <>
           <dt>Round trip</dt>
           <dd>
@@ -87,11 +79,11 @@ function Properties({ member, path, links = [] }: Partial<DetailsRecord> & { mem
           </dd>
         </>
       )}
-      {links.length > 0 && (
+      {ownLinks.length > 0 && (
         <>
           <dt>Links</dt>
           <dd>
-            {links.map((link, i) => (
+            {ownLinks.map((link, i) => (
               <div key={`${link.direction}-${i}`}>
                 {linkText(link)}
                 {link.error !== null && (
@@ -123,13 +115,14 @@ function Properties({ member, path, links = [] }: Partial<DetailsRecord> & { mem
   )
 }
 
-function History({ history }: Pick<DetailsRecord, 'history'>) {
+function History({ name }: { name: string }) {
+  const entries = history.value?.filter((entry) => entry.name === name) ?? []
   return (
     <>
       <h3>History</h3>
-      {history.length === 0 && <p class="empty">No changes are remembered.</p>}
+      {entries.length === 0 && <p class="empty">No changes are remembered.</p>}
       <ol class="log">
-        {history.toReversed().map((entry, i) => (
+        {entries.toReversed().map((entry, i) => (
           <li key={`${entry.at}-${i}`} data-tone={TONES[entry.change]}>
             <Moment at={entry.at} />
             <p>

@@ -7,14 +7,14 @@
 import { useSignal } from '@preact/signals'
 import { useLayoutEffect, useRef } from 'preact/hooks'
 import { rttText } from '../page/durations.ts'
-import { CONDITIONS, type Column, type Row } from '../page/member-table.ts'
-import { feed } from './feed.ts'
+import type { Column, Row } from '../page/member-table.ts'
+import { CONDITIONS } from '../page-state.ts'
 import { Freshness } from './freshness.tsx'
 import { NameCell, namesWidthEm } from './name-cell.tsx'
 import { condition, filter, isReversed, openDetails, selected, sortBy, sortedBy } from './navigation.ts'
 import { ObjectList } from './object-list.tsx'
 import { PresenceList } from './presence-list.tsx'
-import { counts, paths, rows, table } from './store.ts'
+import { counts, feed, rows, table } from './store.ts'
 import { addressText, LastChange, Name, StatusIcon } from './texts.tsx'
 import { useVisibleRows } from './visible-rows.ts'
 
@@ -29,7 +29,7 @@ const COLUMNS: readonly [Column | undefined, string][] = [
 
 export function MemberList() {
   return (
-    <section class="card members" aria-labelledby="members-title" data-state={feed.state.value}>
+    <section class="card members" aria-labelledby="members-title" data-state={feed.status.value}>
       <h2 id="members-title" class="unseen">
         Members
       </h2>
@@ -45,12 +45,9 @@ export function MemberList() {
             filter.value = currentTarget.value
           }}
         />
-        {feed.value !== undefined && <Conditions />}
+        {table.value.size > 0 && <Conditions />}
       </div>
-      <Freshness of={feed} subject="members" />
-      {feed.state.value === 'current' && paths.failure !== undefined && (
-        <Freshness of={paths} subject="round trips" />
-      )}
+      <Freshness subject="members" />
       <Table />
       <PresenceList />
       <ObjectList />
@@ -133,7 +130,6 @@ function Table() {
       aria-label="Members"
       aria-rowcount={all.length + 1}
       aria-colcount={COLUMNS.length}
-      data-paths={paths.state.value}
       style={{ '--names-width': `${namesWidthEm.value}em` }}
     >
       <div role="rowgroup">
@@ -157,7 +153,7 @@ function Table() {
             />
           ))}
         </div>
-        {all.length === 0 && table.size > 0 && <p class="empty">No member matches.</p>}
+        {all.length === 0 && table.value.size > 0 && <p class="empty">No member matches.</p>}
       </div>
     </div>
   )

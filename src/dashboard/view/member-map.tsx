@@ -8,20 +8,17 @@ import { useEffect, useRef } from 'preact/hooks'
 import { printable } from '../../util/printable.ts'
 import { rttText } from '../page/durations.ts'
 import { edgePoint, type Point } from '../page/map-layout.ts'
-import { CONDITIONS, type Row } from '../page/member-table.ts'
-import { feed } from './feed.ts'
+import type { Row } from '../page/member-table.ts'
+import { CONDITIONS } from '../page-state.ts'
 import { Freshness } from './freshness.tsx'
 import { drawMap, type Spot } from './map-drawing.ts'
 import { openDetails, selected } from './navigation.ts'
-import { counts, layout, paths, rows, self, shortNames, table } from './store.ts'
+import { counts, feed, layout, paths, rows, self, shortNames, table } from './store.ts'
 import { Name, StatusIcon } from './texts.tsx'
 
 const HIT_RADIUS_PX = 18
 /** Changes of this time are drawn together, in milliseconds. */
 const REDRAW_DELAY_MS = 100
-
-/** The map has the statuses of the feed and the round trips, so it is current only if both are. */
-const shown = computed(() => (feed.state.value === 'current' ? paths : feed))
 
 export function MemberMap() {
   const canvas = useRef<HTMLCanvasElement>(null)
@@ -53,7 +50,7 @@ export function MemberMap() {
       rows.value
       layout.value
       selected.value
-      shown.value.state.value
+      feed.status.value
       redraw()
     })
     return () => {
@@ -75,9 +72,10 @@ export function MemberMap() {
   }
 
   return (
-    <section class="card map" aria-labelledby="map-title" data-state={shown.value.state.value}>
+    <section class="card map" aria-labelledby="map-title" data-state={feed.status.value}>
       <h2 id="map-title">Round trips from here</h2>
-      <Freshness of={shown.value} subject="map" />
+      <Freshness subject="map" />
+      {paths.value === null && <p class="freshness">The member does not report round trips at the moment.</p>}
       <div class="plot">
         <canvas
           ref={canvas}
@@ -128,9 +126,10 @@ function Legend() {
 
 /** Members that the filter hides stay on the map, but faint. */
 function spotsOf(chosen: readonly Row[]): { row: Row; point: Point; isChosen: boolean }[] {
-  const names = chosen.length === table.size ? undefined : new Set(chosen.map(({ member }) => member.name))
+  const names =
+    chosen.length === table.peek().size ? undefined : new Set(chosen.map(({ member }) => member.name))
   const { points } = layout.peek()
-  return Array.from(table.all(), (row) => {
+  return Array.from(table.peek().all(), (row) => {
     const { name } = row.member
     return { row, point: points.get(name) ?? edgePoint(name), isChosen: names?.has(name) ?? true }
   })
@@ -139,8 +138,7 @@ function spotsOf(chosen: readonly Row[]): { row: Row; point: Point; isChosen: bo
 /** The map in words. */
 const summary = computed(() => {
   let [near, far]: (Row | undefined)[] = []
-  layout.value
-  for (const row of table.all()) {
+  for (const row of table.value.all()) {
     const rtt = row.path?.rtt ?? undefined
     if (rtt === undefined) continue
     if (rtt < (near?.path?.rtt ?? Number.POSITIVE_INFINITY)) near = row

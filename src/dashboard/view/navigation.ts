@@ -1,6 +1,7 @@
 /** What the user has chosen to see. The URL holds it, so that it survives reloads and can be shared. */
 import { batch, effect, signal } from '@preact/signals'
-import { CONDITIONS, type Column, type Condition } from '../page/member-table.ts'
+import type { Column } from '../page/member-table.ts'
+import { CONDITIONS, type Condition } from '../page-state.ts'
 
 export type View = 'members' | 'map' | 'events'
 
@@ -39,6 +40,18 @@ export function showView(name: View, focused: HTMLElement): void {
     closeDetails()
   })
   scrollTo(0, 0)
+}
+
+/** Moves to one of the tables, which a small window has below the members. */
+export function showPiece(id: string): void {
+  const piece = document.getElementById(id)
+  if (piece === null) return
+  showView('members', piece)
+  requestAnimationFrame(() => {
+    piece.focus({ preventScroll: true })
+    piece.scrollTo(0, 0)
+    piece.scrollIntoView({ block: 'start' })
+  })
 }
 
 /** Call it when the details have left the page. Their opener may have left it too. */

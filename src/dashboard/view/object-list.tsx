@@ -1,10 +1,10 @@
 /** The kinds of objects of the serving process, with their counts. It shows nothing if there are none. */
 import type { KindRecord } from '../records.ts'
-import { OptionalPiece } from './freshness.tsx'
-import { Poll } from './poll.ts'
-import { Name } from './texts.tsx'
+import { Piece } from './freshness.tsx'
+import { kinds } from './store.ts'
+import { Name, ProcessName } from './texts.tsx'
 
-const MAX_SHOWN = { kinds: 200, nameChars: 64 } as const
+const MAX_SHOWN = { kinds: 200, reasonChars: 400 } as const
 
 const COUNTS = [
   ['holders', 'Holders'],
@@ -13,19 +13,26 @@ const COUNTS = [
   ['waiting', 'Waiting'],
   ['hung', 'Hung'],
   ['unsaved', 'Unsaved'],
+  ['failedWrites', 'Failed writes'],
+  ['overdueAlarms', 'Overdue alarms'],
 ] as const
 type Count = (typeof COUNTS)[number][0]
 
-const objects = new Poll<{ kinds: readonly KindRecord[] }>('/v1/objects')
+const ALARMING_COUNTS: readonly Count[] = ['hung', 'unsaved', 'failedWrites', 'overdueAlarms']
 
 export function ObjectList() {
-  const all = objects.value?.kinds ?? []
+  const all = kinds.value ?? []
+  if (all.length === 0) return null
+  const troubledFirst = all.toSorted((a, b) => Number(b.trouble !== null) - Number(a.trouble !== null))
   return (
-    <OptionalPiece of={objects} subject="objects" label="Objects" class="counts" isEmpty={all.length === 0}>
-      <table data-label="Objects">
+    <Piece id="objects" subject="objects" label="Objects" class="counts">
+      <table>
+        <caption>
+          Objects in <ProcessName /> only. Each other holder has its own counts.
+        </caption>
         <thead>
           <tr>
-            <th scope="col">Objects</th>
+            <th scope="col">Kind</th>
             {COUNTS.map(([count, label]) => (
               <th key={count} scope="col">
                 {label}
@@ -33,27 +40,39 @@ export function ObjectList() {
             ))}
           </tr>
         </thead>
-        <tbody>
-          {all.slice(0, MAX_SHOWN.kinds).map((kind) => (
-            <tr key={kind.name}>
-              <th scope="row">
-                <Name text={kind.name} limit={MAX_SHOWN.nameChars} />
-              </th>
-              {COUNTS.map(([count, label]) => (
-                <td key={count} data-label={label} data-alarming={isAlarming(kind, count)}>
-                  {kind.isHolder || count === 'holders' ? kind[count].toLocaleString() : '–'}
-                </td>
-              ))}
-            </tr>
-          ))}
-        </tbody>
+        {troubledFirst.slice(0, MAX_SHOWN.kinds).map((kind) => (
+          <KindRows key={kind.name} kind={kind} />
+        ))}
       </table>
       {all.length > MAX_SHOWN.kinds && <p class="empty">and {all.length - MAX_SHOWN.kinds} more</p>}
-    </OptionalPiece>
+    </Piece>
+  )
+}
+
+function KindRows({ kind }: { kind: KindRecord }) {
+  return (
+    <tbody>
+      <tr>
+        <th scope="row">
+          <Name text={kind.name} />
+        </th>
+        {COUNTS.map(([count, label]) => (
+          <td key={count} data-label={label} data-alarming={isAlarming(kind, count)}>
+            {kind.isHolder || count === 'holders' ? kind[count].toLocaleString() : '–'}
+          </td>
+        ))}
+      </tr>
+      {kind.trouble !== null && (
+        <tr>
+          <td class="problem" colSpan={COUNTS.length + 1}>
+            <Name text={kind.trouble} limit={MAX_SHOWN.reasonChars} />
+          </td>
+        </tr>
+      )}
+    </tbody>
   )
 }
 
 function isAlarming(kind: KindRecord, count: Count): boolean {
-  if (count === 'holders') return kind.holders === 0
-  return (count === 'hung' || count === 'unsaved') && kind[count] > 0
+  return count === 'holders' ? kind.holders === 0 : ALARMING_COUNTS.includes(count) && kind[count] > 0
 }

@@ -1,26 +1,18 @@
 /** The presences of the serving process. It shows nothing if there are none. */
-import type { PresenceRecord } from '../records.ts'
-import { OptionalPiece } from './freshness.tsx'
-import { Poll } from './poll.ts'
+import { Piece } from './freshness.tsx'
+import { presences } from './store.ts'
 import { MemberLink, Name } from './texts.tsx'
 
-const MAX_SHOWN = { presences: 200, members: 10, nameChars: 64 } as const
-
-const presences = new Poll<{ presences: readonly PresenceRecord[] }>('/v1/presences')
+const MAX_SHOWN = { presences: 200, members: 10 } as const
 
 export function PresenceList() {
-  const all = presences.value?.presences ?? []
+  const all = presences.value ?? []
+  if (all.length === 0) return null
   const troubledFirst = [...all].sort(
     (a, b) => Math.sign(b.unreachable.length) - Math.sign(a.unreachable.length),
   )
   return (
-    <OptionalPiece
-      of={presences}
-      subject="presences"
-      label="Presence"
-      class="counts"
-      isEmpty={all.length === 0}
-    >
+    <Piece id="presences" subject="presences" label="Presence" class="counts">
       <table data-label="Presence">
         <thead>
           <tr>
@@ -33,7 +25,7 @@ export function PresenceList() {
           {troubledFirst.slice(0, MAX_SHOWN.presences).map(({ name, entries, unreachable }) => (
             <tr key={name}>
               <th scope="row">
-                <Name text={name} limit={MAX_SHOWN.nameChars} />
+                <Name text={name} />
               </th>
               <td data-label="Entries">{entries.toLocaleString()}</td>
               <td data-label="Unreachable">
@@ -44,7 +36,7 @@ export function PresenceList() {
         </tbody>
       </table>
       {all.length > MAX_SHOWN.presences && <p class="empty">and {all.length - MAX_SHOWN.presences} more</p>}
-    </OptionalPiece>
+    </Piece>
   )
 }
 

@@ -1,24 +1,45 @@
 /** Small inline components: names, times and status icons. */
 
+import { useSignal } from '@preact/signals'
 import { printable } from '../../util/printable.ts'
 import { durationText } from '../page/durations.ts'
-import type { Condition } from '../page/member-table.ts'
+import type { Condition } from '../page-state.ts'
 import type { MemberRecord } from '../records.ts'
-import { now } from './clock.ts'
 import { openDetails } from './navigation.ts'
-import { shortNames } from './store.ts'
+import { now, origin, shortNames } from './store.ts'
 
 /**
  * A string from a member. It is always rendered as text, and cannot change the direction of other
- * text. `limit` is the number of characters shown.
+ * text. `limit` is the number of characters that are shown until the user asks for all.
  */
 export function Name({ text, limit = Number.POSITIVE_INFINITY }: { text: string; limit?: number }) {
   const shown = printable(text)
-  if (shown.length <= limit) return <bdi class="name">{shown}</bdi>
+  return shown.length <= limit ? <bdi class="name">{shown}</bdi> : <LongText text={shown} limit={limit} />
+}
+
+function LongText({ text, limit }: { text: string; limit: number }) {
+  const isWhole = useSignal(false)
+  const toggle = () => {
+    isWhole.value = !isWhole.value
+  }
   return (
-    <bdi class="name" title={shown}>
-      {shown.slice(0, limit)}…
-    </bdi>
+    <>
+      <bdi class="name">{isWhole.value ? text : `${text.slice(0, limit)}…`}</bdi>{' '}
+      <button type="button" class="more" aria-expanded={isWhole.value} onClick={toggle}>
+        {isWhole.value ? 'less' : 'more'}
+      </button>
+    </>
+  )
+}
+
+/** The process that serves the page. */
+export function ProcessName() {
+  const { name = '', pid = null } = origin.value ?? {}
+  return (
+    <>
+      <Name text={name} />
+      {pid !== null && ` (PID ${pid})`}
+    </>
   )
 }
 

@@ -161,12 +161,37 @@ test('wants the token it was given, or open: true', async (t) => {
   assert.equal((await fetch(`${url}/session`, { method: 'POST' })).status, 401)
 
   const signOut = (origin: string) =>
-    fetch(`${url}/session`, { method: 'DELETE', headers: { cookie: cookie.split(';')[0], origin } })
+    fetch(`${url}/session`, { method: 'DELETE', headers: { authorization: 'Bearer secret', origin } })
   const removal = async (origin: string) => (await signOut(origin)).headers.get('set-cookie')
   const removed = `${cookie.split('=')[0]}=; HttpOnly; SameSite=Strict; Max-Age=0`
   assert.equal(await removal(url), removed)
   assert.equal(await removal(url.replace('http:', 'https:')), `${removed}; Secure`)
   assert.equal(await removal('http://other.example'), null)
+})
+
+test('a sign-out ends the streams and the cookie of its session, and of no other', async (t) => {
+  const one = await member(t, 'one')
+  const [url, otherUrl] = [
+    await serve(t, dashboard(one, { token: 'secret' })),
+    await serve(t, dashboard(one, { token: 'secret' })),
+  ]
+  const bearer = { authorization: 'Bearer secret' }
+  const session = (method: string, headers: Record<string, string>, at = url) =>
+    fetch(`${at}/session`, { method, headers })
+  const signIn = async (at: string) => {
+    const [cookie] = String((await session('POST', bearer, at)).headers.get('set-cookie')).split(';')
+    return { cookie }
+  }
+  const [first, second] = [await signIn(otherUrl), await signIn(url)]
+  assert.equal((await session('POST', first)).headers.get('set-cookie'), null, 'a cookie gets no other')
+  const [ended, ...others] = await Promise.all([first, second, bearer].map((one) => Stream.open(url, one)))
+  assert.equal((await session('DELETE', first)).status, 204)
+  await one.userEvent('deploy')
+  await eventually('the event', () => others.every((stream) => stream.types().includes('user-event')))
+  await eventually('the end', () => ended.isOver)
+  assert.deepEqual(ended.types(), ['snapshot'])
+  assert.equal((await fetch(`${url}/v1/members`, { headers: first })).status, 401)
+  assert.equal((await fetch(`${url}/v1/members`, { headers: second })).status, 200)
 })
 
 test('serves below a path, and leaves all else to others', async (t) => {

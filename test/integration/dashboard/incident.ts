@@ -1,8 +1,14 @@
-/** A cluster in trouble: a failed member, jobs that wait, a presence that misses a member, and a hung object. */
+/** A cluster in trouble: a failed member, jobs that wait, a presence that misses a member, and objects whose storage fails. */
+import type { KindSummary } from '../../../src/cluster/object-kinds.ts'
 import { NO_WORKER_ADVICE } from '../../../src/links/monitoring/job-findings.ts'
 import { SimulatedCluster } from './simulated-cluster.ts'
 
 export const TOPIC = 'render-monthly-invoices'
+
+export const HEALTHY_KIND: KindSummary = {
+  ...{ isHolder: true, holders: 3, open: 12_480, kept: 52, maxObjects: 100_000 },
+  ...{ waiting: 0, hung: 0, unsaved: 0, failedWrites: 0, overdueAlarms: 0, trouble: undefined },
+}
 
 /** `web-1` serves the page, and `worker-1` has failed. */
 export function simulateIncident(webs = 2): SimulatedCluster {
@@ -24,18 +30,8 @@ export function simulateIncident(webs = 2): SimulatedCluster {
     },
   ]
   sim.presences.set('online', { size: 1_204, unreachable: ['db-2'] })
-  const counts = {
-    holders: 3,
-    open: 12_480,
-    kept: 52,
-    maxObjects: 100_000,
-    waiting: 7,
-    hung: 1,
-    unsaved: 0,
-    failedWrites: 0,
-    overdueAlarms: 0,
-    trouble: undefined,
-  }
-  sim.kinds.set('documents', { summary: () => ({ isHolder: true, ...counts }) })
+  sim.kinds.set('carts', { summary: () => HEALTHY_KIND })
+  const trouble = 'Writes to the storage fail: connect ECONNREFUSED 127.0.0.1:5432'
+  sim.kinds.set('documents', { summary: () => ({ ...HEALTHY_KIND, waiting: 7, failedWrites: 31, trouble }) })
   return sim
 }

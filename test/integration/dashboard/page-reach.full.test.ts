@@ -130,7 +130,7 @@ describe('the page', { skip: withoutBrowser }, () => {
 
         server.fail(502)
         await page.getByText('Last known presences').waitFor()
-        const unsaved = page.locator('[data-label=Unsaved]')
+        const unsaved = page.locator('[data-label=Unsaved]').last()
         const isInSight = async () => (await boxOf(unsaved)).y < viewport.height - 70
         await scrollUntil(page, () => 'the objects', isInSight)
         await check('3-old-end')
@@ -147,13 +147,52 @@ describe('the page', { skip: withoutBrowser }, () => {
       })
     }
 
-  test('shows the last change at every width', async (t) => {
+  test('shows the incident on the first screen of a small phone with large text', async (t) => {
+    const { sim, page } = await openIncident(t, SIZES[0], WEBS)
+    sim.requests = 1
+    await page.getByRole('region', { name: 'Messaging' }).waitFor()
+    await setFontSize(page, 24)
+    await takePictures(page, 'first-screen')
+    assert.ok((await page.evaluate<string[]>(UNCOVERED_NAMES)).includes('worker-1'))
+    for (const [name, target] of [
+      ['1 job topic', page.getByText('no worker:')],
+      ['1 object kind', page.getByRole('rowheader', { name: 'documents' })],
+    ] as const) {
+      await page.getByRole('button', { name }).click()
+      await eventually(`${name} in sight`, async () => {
+        const { y } = await boxOf(target)
+        return y > 0 && y < SIZES[0].height - 60
+      })
+      await takePictures(page, `first-screen-${name.replaceAll(' ', '-')}`)
+    }
+  })
+
+  test('empties the filter at Escape while the details are open', async (t) => {
+    const { page } = await openIncident(t, DESKTOP)
+    await page.keyboard.press('/')
+    await page.keyboard.type('web')
+    await rowOf(page, 'worker-1').waitFor({ state: 'detached' })
+    await rowOf(page, 'web-2').click()
+    await isOpen(page, 'web-2')
+    await page.keyboard.press('/')
+    await page.keyboard.press('Escape')
+    await seen(page, 'worker-1', 'failed')
+    assert.equal(await page.getByRole('searchbox').inputValue(), '')
+    await page.keyboard.press('Escape')
+    await isOpen(page, 'Events')
+    await page.waitForURL((url) => url.hash === '')
+    await seen(page, 'worker-1', 'failed')
+  })
+
+  test('shows the last change and all counts at every width', async (t) => {
     const { server, page } = await openIncident(t, DESKTOP)
-    for (const width of [1_360, 1_150, 970, 900, 700]) {
+    for (const width of [1_360, 1_190, 1_150, 970, 900, 760, 700]) {
       await page.setViewportSize({ width, height: 700 })
       await rowOf(page, 'worker-1')
         .getByText(/\d+ s ago/)
         .waitFor()
+      const objects = page.getByRole('region', { name: 'Objects' })
+      assert.equal(await objects.evaluate((one) => one.scrollWidth - one.clientWidth), 0, `at ${width}`)
       await takePictures(page, `${width}`)
     }
     await page.setViewportSize(DESKTOP)
@@ -188,7 +227,7 @@ describe('the page', { skip: withoutBrowser }, () => {
     await hasFocus(rowOf(page, 'db-1'))
 
     // The focus stays in the list when its row goes.
-    sim.emit({ type: 'member-reap', members: sim.members().filter(({ name }) => name === 'db-1') })
+    sim.reap('db-1')
     await hasFocus(rowOf(page, 'web-2'))
   })
 

@@ -2,18 +2,11 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import type { Page } from 'playwright-core'
-import { startNginx, withoutNginx } from '../../support/servers/nginx.ts'
+import { eventually } from '../../support/eventually.ts'
+import { FORWARD_HOST, startNginx, withoutNginx } from '../../support/servers/nginx.ts'
 import { open, withoutBrowser } from './browser.ts'
 import { simulateIncident } from './incident.ts'
-import { seen, serve } from './served.ts'
-
-const token = 'sesame'
-const FORWARD_HOST = 'proxy_set_header Host $http_host;'
-
-async function signIn(page: Page, typed = token): Promise<void> {
-  await page.getByLabel('Token').fill(typed)
-  await page.getByRole('button', { name: 'Open' }).click()
-}
+import { seen, serve, signIn, TOKEN as token, visibleText } from './served.ts'
 
 const alerts = (page: Page, hasText: string) => page.getByRole('alert').filter({ hasText }).waitFor()
 
@@ -40,6 +33,7 @@ describe('the page', { skip: withoutBrowser }, () => {
     await alerts(page, 'You are still signed in')
     server.recover()
     await page.getByText('live', { exact: true }).waitFor()
+    await page.getByRole('alert').waitFor({ state: 'detached' })
     await page.getByRole('button', { name: 'Sign out' }).click()
     await page.getByLabel('Token').waitFor()
     assert.deepEqual(await page.context().cookies(), [])
@@ -78,6 +72,25 @@ describe('the page', { skip: withoutBrowser }, () => {
     }
     await signIn(page)
     await seen(page, 'db-1', 'alive')
+  })
+
+  test('shows the token form and no data when the server has ended its session', async (t) => {
+    const sim = simulateIncident()
+    const server = await serve(t, sim.cluster, { token })
+    const [page, other] = [await open(t, server.url), await open(t, server.url)]
+    for (const one of [page, other]) {
+      await signIn(one)
+      await seen(one, 'db-1', 'alive')
+    }
+    // No tab of the browser takes part in this sign-out.
+    const [{ name, value }] = await page.context().cookies()
+    await fetch(`${server.url}session`, { method: 'DELETE', headers: { cookie: `${name}=${value}` } })
+    sim.setTags('db-1', { secret: 'new' })
+    await page.getByLabel('Token').waitFor()
+    assert.doesNotMatch(await page.content(), /db-1|web-1/)
+    await other.getByText('secret').waitFor()
+    await eventually('one stream', () => server.streams === 1)
+    assert.equal(await visibleText(other.getByRole('status')), 'live')
   })
 
   test('offers no sign-out without a token', async (t) => {

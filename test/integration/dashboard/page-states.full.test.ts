@@ -32,7 +32,7 @@ async function openIncident(t: TestContext) {
 
 describe('the page', { skip: withoutBrowser, concurrency: 2 }, () => {
   for (const [fault, reason] of FAULTS) {
-    test(`shows no data of one member under the name of another if the server is ${fault}`, async (t) => {
+    test(`has the details of each member, marked as old, if the server is ${fault}`, async (t) => {
       const { server, page } = await openIncident(t)
       const details = detailsOf(page)
       await rowOf(page, 'db-1').click()
@@ -40,16 +40,11 @@ describe('the page', { skip: withoutBrowser, concurrency: 2 }, () => {
       server.fail(fault)
       await rowOf(page, 'db-2').click()
       await details.getByRole('heading', { name: 'db-2' }).waitFor()
-      assert.doesNotMatch(await visibleText(details), /first|11\.0 ms|incarnation/)
-      if (fault === 'slow') await details.getByText('Loading history and links…').waitFor()
-
-      await details.getByText('Cannot load history and links').filter({ hasText: reason }).waitFor()
+      assert.doesNotMatch(await visibleText(details), /first|11\.0 ms/)
       await details.getByText(/^Last known details, \d+ s old/).waitFor()
-      assert.match(await visibleText(details), /disk=second/)
-      assert.doesNotMatch(await visibleText(details), GONE)
+      assert.match(await visibleText(details), /14\.0 ms.*disk=second/s)
 
       server.recover()
-      await details.getByText('14.0 ms, UDP works').waitFor()
       await details.locator('.freshness').waitFor({ state: 'detached' })
     })
 
@@ -81,20 +76,39 @@ describe('the page', { skip: withoutBrowser, concurrency: 2 }, () => {
     })
   }
 
-  test('marks only the piece whose request fails', async (t) => {
-    const { server, page } = await openIncident(t)
-    await region(page, 'Jobs').waitFor()
-    await rowOf(page, 'db-1').getByText('11.0 ms').waitFor()
-    server.fail(500, '/v1/messaging')
-    await page
-      .getByText(/^Last known jobs and load, \d+ s old\. The request has failed \(HTTP 500\)/)
-      .waitFor()
-    await eventually('one note', async () => (await page.locator('.freshness').count()) === 1)
-    await page.reload()
-    await page.getByText('Cannot load jobs and load.').waitFor()
-    server.fail(502, '/v1/coordinates')
-    for (const subject of ['map', 'round trips']) await page.getByText(`Last known ${subject}`).waitFor()
-    await page.getByText('live', { exact: true }).waitFor()
+  test('shows no round trips while the member does not report them', async (t) => {
+    const { sim, page } = await openIncident(t)
+    const roundTrip = rowOf(page, 'db-1').getByText('11.0 ms')
+    await roundTrip.waitFor()
+    const paths = t.mock.method(sim, 'paths', () => Promise.reject(new Error('the actors restart')))
+    await page.getByText('The member does not report round trips').waitFor()
+    assert.equal(await roundTrip.count(), 0)
+    paths.mock.restore()
+    await roundTrip.waitFor()
+  })
+
+  test('keeps a topic listed between its jobs, and the members in their place', async (t) => {
+    const sim = simulateIncident()
+    const [job] = sim.jobs.splice(0)
+    const page = await open(t, (await serve(t, sim.cluster)).url)
+    await seen(page, 'worker-1', 'failed')
+    const before = await rowOf(page, 'worker-1').boundingBox()
+    sim.jobs = [job]
+    const notice = region(page, 'Jobs').getByText('no worker:')
+    await notice.waitFor()
+    assert.deepEqual(await rowOf(page, 'worker-1').boundingBox(), before)
+    sim.jobs = []
+    await notice.waitFor({ state: 'detached' })
+    assert.equal(await page.getByRole('rowheader', { name: job.topic }).count(), 1)
+  })
+
+  test('shows a long topic whole, and a long finding at a click', async (t) => {
+    const { sim, page } = await openIncident(t)
+    const [topic, text] = ['월간-'.repeat(35), `${'error '.repeat(100)}the end`]
+    sim.jobs = [{ ...sim.jobs[0], topic, findings: [{ level: 'problem', cause: 'failing jobs', text }] }]
+    await page.getByText(topic, { exact: true }).waitFor()
+    await region(page, 'Jobs').getByRole('button', { name: 'more' }).click()
+    await page.getByText(text).waitFor()
   })
 
   test('claims nothing about the cluster before its first response', async (t) => {
@@ -105,21 +119,22 @@ describe('the page', { skip: withoutBrowser, concurrency: 2 }, () => {
     assert.doesNotMatch(await visibleText(page.locator('body')), /0 alive|Nothing has happened/)
     server.recover()
     server.fail(502, '/v1/')
-    await page.getByText('Cannot load members. A proxy cannot reach the member (HTTP 502).').waitFor()
+    await page.getByText('A proxy cannot reach the member (HTTP 502).').waitFor()
+    await page.getByText('Cannot load members.').waitFor()
     server.recover()
     await seen(page, 'db-1', 'alive')
   })
 
-  test('calls a member gone only after the 404 of the dashboard itself', async (t) => {
+  test('calls a member gone only after the serving member has removed it', async (t) => {
     const { sim, server, page } = await openIncident(t)
     const details = detailsOf(page)
     await rowOf(page, 'worker-1').click()
     await details.getByText('declared failed').waitFor()
-    server.fail(404, '/v1/members/')
-    await details.getByText(/^Last known details.*HTTP 404/).waitFor()
+    server.fail(404)
+    await details.getByText(/^Last known details/).waitFor()
     assert.doesNotMatch(await visibleText(details), GONE)
     server.recover()
-    sim.emit({ type: 'member-reap', members: sim.members().filter(({ name }) => name === 'worker-1') })
+    sim.reap('worker-1')
     await details.getByText(GONE).waitFor()
   })
 

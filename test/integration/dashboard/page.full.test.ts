@@ -288,15 +288,30 @@ describe('the page', { skip: withoutBrowser }, () => {
       .waitFor()
   })
 
-  test('keeps polling round trips after a response that was cut off', async (t) => {
+  test('connects again after a message that was cut off', async (t) => {
     const sim = new SimulatedCluster('web-1', positions(3))
     const page = await open(t, (await serve(t, sim.cluster)).url)
-    let polls = 0
-    await page.route('**/v1/coordinates', (route) => {
-      polls += 1
-      return route.fulfill({ body: '{"paths":[' })
-    })
-    await eventually('a second poll', () => polls > 1, { within: 60_000 })
+    const broken = { contentType: 'text/event-stream', body: 'data: {"parts":\n\n' }
+    await page.route('**/v1/page-stream', (route) => route.fulfill(broken), { times: 1 })
+    await page.reload()
+    await page.getByText('The response is incomplete, or not from the dashboard').waitFor()
+    await seen(page, 'web-1', 'alive')
+  })
+
+  test('says that older events are not shown', async (t) => {
+    const sim = new SimulatedCluster('web-1', positions(3))
+    const page = await open(t, (await serve(t, sim.cluster)).url)
+    const note = page.getByText('Older events are not shown.')
+    const send = async (count: number, name: string) => {
+      for (let i = 0; i < count; i++) sim.emit(userEvent(name, ''))
+      await page.reload()
+      await page.getByText(name).first().waitFor()
+    }
+    await send(200, 'early')
+    assert.equal(await page.getByText('early').count(), 200)
+    assert.equal(await note.count(), 0)
+    await send(1, 'late')
+    await note.waitFor()
   })
 
   test('asks for the token once', async (t) => {

@@ -7,11 +7,14 @@ import { type DashboardOptions, dashboard, type HttpHandler } from 'folkmoot/das
 import type { Locator, Page } from 'playwright-core'
 import { freePort } from '../../support/networks/addresses.ts'
 
+export const TOKEN = 'sesame'
+
 /** `slow` sends nothing until the recovery, `gone` closes the port, and a number is the status of a proxy. */
 export type Fault = 'slow' | 'gone' | number
 
 export class DashboardServer {
   readonly url: string
+  requests = 0
   readonly #port: number
   readonly #server = createServer((request, response) => this.#onRequest(request, response))
   readonly #responses = new Set<ServerResponse>()
@@ -22,6 +25,11 @@ export class DashboardServer {
     this.url = `http://127.0.0.1:${port}/`
     this.#port = port
     this.#handler = handler
+  }
+
+  /** The open streams of events. */
+  get streams(): number {
+    return [...this.#responses].filter(({ req }) => req.url?.includes('/v1/')).length
   }
 
   async listen(): Promise<void> {
@@ -56,6 +64,7 @@ export class DashboardServer {
   }
 
   #onRequest(request: IncomingMessage, response: ServerResponse): void {
+    this.requests += 1
     const fault = request.url?.startsWith(this.#fault?.path ?? '') ? this.#fault?.kind : undefined
     if (typeof fault === 'number') response.writeHead(fault).end('<h1>The page of a proxy</h1>')
     if (fault !== undefined) return
@@ -86,3 +95,20 @@ export const visibleText = (element: Locator) => element.innerText()
 
 export const seen = (page: Page, name: string, condition: string) =>
   rowOf(page, name).filter({ hasText: condition }).waitFor()
+
+export async function signIn(page: Page, typed = TOKEN): Promise<void> {
+  await page.getByLabel('Token').fill(typed)
+  await page.getByRole('button', { name: 'Open' }).click()
+}
+
+/** Returns a function that lists each text which the element has had since. */
+export async function recordTexts(page: Page, selector: string): Promise<() => Promise<string[]>> {
+  const texts = await page.evaluateHandle(`(() => {
+    const texts = new Set()
+    const record = () => texts.add(document.querySelector('${selector}')?.textContent ?? '')
+    new MutationObserver(record).observe(document.body, { childList: true, characterData: true, subtree: true })
+    record()
+    return texts
+  })()`)
+  return () => texts.evaluate((all) => [...(all as Set<string>)])
+}

@@ -34,6 +34,10 @@ export class SimulatedCluster {
   /** What `links()` returns. */
   linked: LinkInfo[] = []
   jobs: JobSummary[] = []
+  /** The accepted requests in its metrics. */
+  requests = 0
+  /** How late the reply to `history()` is, as on a busy main thread. */
+  replyDelayMs = (): number => 0
   readonly kinds = new Map<string, { summary(): KindSummary }>()
   readonly presences = new Map<string, { size: number; unreachable: string[] }>()
   readonly [INTERNALS] = {
@@ -46,6 +50,7 @@ export class SimulatedCluster {
   readonly #members = new Map<string, Member>()
   readonly #positions = new Map<string, Position>()
   #history: (Omit<HistoryEntry, 'ago'> & { at: number })[] = []
+  #lastReply: Promise<unknown> = Promise.resolve()
   readonly #readers = new Set<(event: ClusterEvent) => void>()
 
   constructor(self: string, members: Readonly<Record<string, Position>>) {
@@ -71,7 +76,19 @@ export class SimulatedCluster {
 
   setTags(name: string, tags: Readonly<Record<string, string>>): void {
     this.#put(name, 'alive', { ...this.#positions.get(name), tags })
-    this.#tell('member-update', 'alive', name)
+    this.emit({ type: 'member-update', members: [this.#member(name)] })
+  }
+
+  /** This status has no event. */
+  beginToLeave(name: string): void {
+    this.#put(name, 'leaving')
+  }
+
+  reap(name: string): void {
+    const members = [this.#member(name)]
+    this.#members.delete(name)
+    this.#positions.delete(name)
+    this.emit({ type: 'member-reap', members })
   }
 
   leave(name: string): void {
@@ -83,9 +100,17 @@ export class SimulatedCluster {
     this.#note(name, 'suspect', accuser)
   }
 
+  refute(name: string): void {
+    this.#note(name, 'alive', '')
+  }
+
   fail(name: string, accuser: string): void {
+    this.suspect(name, accuser)
+    this.declareFailed(name, accuser)
+  }
+
+  declareFailed(name: string, accuser: string): void {
     this.#put(name, 'failed')
-    this.#note(name, 'suspect', accuser)
     this.#tell('member-failed', 'dead', name, accuser)
   }
 
@@ -122,8 +147,14 @@ export class SimulatedCluster {
     }
   }
 
-  async metrics(): Promise<never[]> {
-    return []
+  async metrics(): Promise<unknown[]> {
+    return [
+      {
+        name: 'folkmoot.links.requests.received',
+        type: 'counter',
+        values: [{ labels: {}, value: this.requests }],
+      },
+    ]
   }
 
   links(): LinkInfo[] {
@@ -132,9 +163,15 @@ export class SimulatedCluster {
 
   async history(name = ''): Promise<HistoryEntry[]> {
     const now = Date.now()
-    return this.#history
+    const entries = this.#history
       .filter((entry) => name === '' || entry.name === name)
       .map(({ at, ...entry }) => ({ ...entry, ago: now - at }))
+    const delayMs = this.replyDelayMs()
+    // Replies keep their order.
+    if (delayMs > 0)
+      this.#lastReply = this.#lastReply.then(() => new Promise((resolve) => setTimeout(resolve, delayMs)))
+    await this.#lastReply
+    return entries
   }
 
   async coordinates(): Promise<ReadonlyMap<string, NetworkCoordinate>> {

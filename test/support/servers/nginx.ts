@@ -15,10 +15,15 @@ const NGINX = '/usr/sbin/nginx'
 
 export const withoutNginx: string | false = withoutProgram(NGINX)
 
-/** Resolves with the URL under which nginx serves `upstream`. For HTTPS, its certificate is self-signed. */
+export const FORWARD_HOST = 'proxy_set_header Host $http_host;'
+
+/**
+ * Resolves with the URL under which nginx serves `upstream`, or several URLs in turn. For HTTPS, its
+ * certificate is self-signed.
+ */
 export async function startNginx(
   t: TestContext,
-  upstream: string,
+  upstream: string | readonly string[],
   directives = '',
   scheme: 'http' | 'https' = 'http',
 ): Promise<string> {
@@ -26,16 +31,21 @@ export async function startNginx(
   const address = `${ip}:${await freePort(ip)}`
   const tlsAddress = scheme === 'https' ? await prepareTls(folder) : undefined
   const tls = `listen ${tlsAddress} ssl; ssl_certificate tls.pem; ssl_certificate_key tls.pem;`
+  const isPool = typeof upstream !== 'string'
+  const pool = isPool
+    ? `upstream pool { ${upstream.map((url) => `server ${new URL(url).host};`).join(' ')} }`
+    : ''
   const buffers = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi']
   writeFileSync(
     join(folder, 'nginx.conf'),
     `daemon off; master_process off; pid pid; events {}
     http {
       access_log off; ${buffers.map((kind) => `${kind}_temp_path ${kind};`).join(' ')}
+      ${pool}
       server {
         listen ${address}; ${tlsAddress === undefined ? '' : tls}
         location = /started { return 204; }
-        location / { proxy_pass ${upstream}; ${directives} }
+        location / { proxy_pass ${isPool ? 'http://pool' : upstream}; ${directives} }
       }
     }`,
   )

@@ -1,8 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type AccessRequest, type AccessRules, accessOf, cookieOf } from '../../../src/dashboard/access.ts'
+import { type AccessRequest, type AccessRules, accessOf } from '../../../src/dashboard/access.ts'
 
-const secrets = { digest: (text: string) => `hash-of-${text}`, isSame: (a: string, b: string) => a === b }
 const LOCAL: AccessRules = { token: undefined, open: 'loopback' }
 const GUARDED: AccessRules = { token: 'secret', open: 'loopback' }
 
@@ -11,10 +10,10 @@ function visit(
   address = '127.0.0.1',
   httpVersion = '1.1',
 ): AccessRequest {
-  return { headers: { host: 'localhost:7380', ...headers }, address, httpVersion }
+  return { headers: { host: 'localhost:7380', ...headers }, address, httpVersion, hasSession: false }
 }
 
-const access = (one: AccessRequest, rules = LOCAL) => accessOf(one, rules, secrets)
+const access = (one: AccessRequest, rules = LOCAL) => accessOf(one, rules)
 
 test('lets programs and browsers on this machine in', () => {
   for (const host of ['localhost:7380', '127.0.0.1:7380', '127.9.8.7', '[::1]:7380'])
@@ -43,15 +42,12 @@ test('refuses pages of other sites, with and without a token', () => {
   assert.equal(access(visit({ origin: 'http://localhost:7380' })), 'granted')
 })
 
-test('wants the token from elsewhere, as a header or as its cookie', () => {
+test('wants the token from elsewhere, as a header or as a session', () => {
   const from = (headers: AccessRequest['headers']) =>
     access(visit({ host: 'web-1:7380', ...headers }, '10.0.0.9'), GUARDED)
-  const { name, value } = cookieOf('secret', secrets)
   assert.equal(from({}), 'token')
   assert.equal(from({ authorization: 'Bearer wrong' }), 'token')
   assert.equal(from({ authorization: 'secret' }), 'token')
   assert.equal(from({ authorization: 'bearer secret' }), 'granted')
-  assert.equal(from({ cookie: `a=b; ${name}=${value}; c=d` }), 'granted')
-  assert.equal(from({ cookie: `${name}=secret` }), 'token')
-  assert.ok(!value.startsWith('secret'))
+  assert.equal(access({ ...visit({}, '10.0.0.9'), hasSession: true }, GUARDED), 'granted')
 })

@@ -22,16 +22,51 @@ test('names the member that suspected a failed one first', () => {
   assert.deepEqual([view.member('b')?.status, view.member('b')?.changedAt], ['failed', 2_001])
 })
 
-test('takes each entry of the history once', () => {
+test('takes each entry of the history once, also from a late reply', () => {
   const view = new ClusterView('a', 'e', 0)
   view.apply({ type: 'members', members: [memberRecord('a'), memberRecord('b')] }, 0)
   view.learn([entry('b', 'suspect', 10, 'a')], 1_000)
-  view.learn([entry('b', 'suspect', 1_009, 'a')], 2_000)
+  view.learn([entry('b', 'suspect', 1_010, 'a')], 2_150)
   view.learn([entry('b', 'suspect', 2_012, 'a'), entry('a', 'refuted', 5, 'b')], 3_000)
   assert.deepEqual(
     view.log.newest(10).map(({ type }) => type),
     ['suspect', 'refuted'],
   )
+})
+
+test('finds the new entries after the oldest have gone, also if they repeat earlier ones', () => {
+  const view = new ClusterView('a', 'e', 0)
+  const [suspect, alive] = [entry('b', 'suspect', 0, 'a'), entry('b', 'alive', 0)]
+  view.learn([entry('c', 'alive', 0), suspect, alive], 1)
+  view.learn([suspect, alive, suspect], 2)
+  assert.deepEqual(
+    view.log.newest(10).map(({ type, at }) => `${type} ${at}`),
+    ['suspect 1', 'refuted 1', 'suspect 2'],
+  )
+  assert.deepEqual(
+    view.history.map(({ at }) => at),
+    [1, 1, 2],
+  )
+})
+
+test('ends a suspicion if entries may have been missed', () => {
+  const view = new ClusterView('a', 'e', 0)
+  view.learn([entry('b', 'suspect', 0, 'a')], 1)
+  assert.equal(view.isSuspect('b'), true)
+  view.learn([entry('c', 'suspect', 0, 'a')], 2)
+  assert.equal(view.isSuspect('b'), false)
+  assert.equal(view.isSuspect('c'), true)
+})
+
+test('takes a restart for a change, also if it reads the history of the join later', () => {
+  const view = new ClusterView('a', 'e', 0)
+  view.learn([], 0)
+  view.apply({ type: 'member-join', members: [memberRecord('b')] }, 1)
+  const address = { ip: '10.0.0.1', port: 7946, incarnation: 2 }
+  view.apply({ type: 'member-restart', name: 'b', ...address, process: 1, previous: address }, 9)
+  view.learn([entry('b', 'alive', 19)], 20)
+  assert.equal(view.member('b')?.changedAt, 9)
+  assert.equal(view.member('b')?.isFirstSighting, false)
 })
 
 test('reports a refutation for a suspected member, but not for a failed one', () => {

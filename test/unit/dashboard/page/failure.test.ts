@@ -21,6 +21,5 @@ test('shortens a long error', () => {
 
 test('names the reason of what a request has thrown', () => {
   assert.match(failureOf(failureOfResponse(504, '')).message, /^A proxy got no response/)
-  assert.match(failureOf(new SyntaxError('Unexpected token <')).message, /not from the dashboard/)
   assert.match(failureOf(new TypeError('Failed to fetch')).message, /^No connection/)
 })

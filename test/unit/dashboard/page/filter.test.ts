@@ -8,28 +8,34 @@ const MEMBERS = [
   ['two', 'alive', { role: 'db-copy', note: 'Two  words' }],
   ['six', 'failed', { subrole: 'db', key: 'x=y=', 역할: '주 서버' }],
   ['n=1', 'half-open', {}],
+  ['9', 'draining', { draining: 'true' }],
+  ['8', 'left', { draining: 'true', 도시: '서울'.normalize('NFD') }],
 ] as const
 
 for (const [filter, expected] of [
   ['role=db', 'one'],
   ['ROLE=DB', 'one'],
-  ['-role=db', 'two six n=1'],
+  ['-role=db', 'two six n=1 9 8'],
   ['role=d', ''],
   ['=d', ''],
   ['role=', 'one two'],
   ['key=x=y=', 'six'],
   ['key=x=', ''],
   ['db', 'one two six'],
-  ['a', ''],
+  ['a', '9 8'],
+  ['draining', '9'],
+  ['draining=true', '9 8'],
+  ['서울', '8'],
+  ['주'.normalize('NFD'), 'six'],
   ['fail', ''],
   ['alive', 'one two'],
-  ['-alive -half-open', 'six'],
+  ['-alive -half-open -draining', 'six 8'],
   ['note="two  words"', 'two'],
   ['-"역할=주 서버" db', 'one two'],
   ['"two  w', 'two'],
   ['db-copy', 'two'],
   ['n=1', 'n=1'],
-  ['0.1:79 - ""', 'one two six n=1'],
+  ['0.1:79 - ""', 'one two six n=1 9 8'],
 ])
   test(`the filter ${filter} matches ${expected || 'no member'}`, () => {
     const found = MEMBERS.filter(([name, status, tags]) => {

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { messagingRecord } from '../../../../src/dashboard/messaging.ts'
-import { isReset, loadFigures } from '../../../../src/dashboard/page/load-figures.ts'
-import type { MessagingRecord } from '../../../../src/dashboard/records.ts'
+import { LoadWindow } from '../../../src/dashboard/load-figures.ts'
+import { messagingRecord } from '../../../src/dashboard/messaging.ts'
+import type { MessagingRecord } from '../../../src/dashboard/records.ts'
 
 const BEFORE: MessagingRecord = {
   now: 1_000,
@@ -13,10 +13,13 @@ const BEFORE: MessagingRecord = {
   memory: { usedBytes: 2_000, limitBytes: 64_000_000, utilization: 0 },
 }
 
-const lines = (after: MessagingRecord) =>
-  loadFigures(BEFORE, after).map(({ label, value, note, isAlarming }) =>
-    `${isAlarming ? '! ' : ''}${label}: ${value} ${note}`.trim(),
-  )
+function lines(after: MessagingRecord): string[] {
+  const window = new LoadWindow()
+  window.add(BEFORE, true)
+  return window
+    .add(after, true)
+    .map(({ label, value, note, isAlarming }) => `${isAlarming ? '! ' : ''}${label}: ${value} ${note}`.trim())
+}
 
 test('shows what has happened between two readings', () => {
   const after = {
@@ -48,9 +51,15 @@ test('has no rates at the first reading', () => {
   assert.deepEqual(lines(BEFORE).slice(0, 2), ['Accepted requests: –', 'Refused: –'])
 })
 
-test('shows nothing for a process without messaging, and detects that it is another one', () => {
-  const idle = messagingRecord([], 5_000)
-  assert.deepEqual(loadFigures(idle, idle), [])
-  assert.equal(isReset(BEFORE, idle), true)
-  assert.equal(isReset(idle, BEFORE), false)
+test('has no rates from a reading before its window', () => {
+  assert.equal(lines({ ...BEFORE, now: 13_001 })[0], 'Accepted requests: –')
+})
+
+test('shows nothing until the process has used messaging, and then always', () => {
+  const window = new LoadWindow()
+  const idle = { ...messagingRecord([], 5_000), memory: BEFORE.memory }
+  assert.deepEqual(
+    [false, true, false].map((hasLinks) => window.add(idle, hasLinks).length),
+    [0, 4, 4],
+  )
 })

@@ -1,10 +1,12 @@
-/** The load of the serving process in words, from two readings of its counters. */
-import type { MessagingRecord } from '../records.ts'
-import { rttText } from './durations.ts'
-import { bytesText } from './link-text.ts'
+/** The load of the serving process in words, from the last readings of its counters. */
+import { rttText } from './page/durations.ts'
+import { bytesText } from './page/link-text.ts'
+import type { MessagingRecord } from './records.ts'
 
 /** That of the documented alert. */
 const MAX_UTILIZATION = 0.8
+/** Rates are taken over the readings of this time. */
+const RATE_WINDOW_MS = 12_000
 
 export interface LoadFigure {
   readonly label: string
@@ -13,10 +15,22 @@ export interface LoadFigure {
   readonly isAlarming: boolean
 }
 
-/** There are none for a process that has not used messaging, such as an agent. */
-export function loadFigures(before: MessagingRecord, after: MessagingRecord): LoadFigure[] {
+export class LoadWindow {
+  #records: readonly MessagingRecord[] = []
+  #hasUsedMessaging = false
+
+  /** There are no figures for a process that has never used messaging, such as an agent. */
+  add(latest: MessagingRecord, hasLinks: boolean): LoadFigure[] {
+    const isRecent = ({ now }: MessagingRecord) => now < latest.now && latest.now - now <= RATE_WINDOW_MS
+    this.#records = [...this.#records.filter(isRecent), latest]
+    // The memory in use does not show it, since the dashboard's own calls take some.
+    this.#hasUsedMessaging ||= hasLinks || latest.requests + latest.handlerWait.count > 0
+    return this.#hasUsedMessaging ? loadFigures(this.#records[0], latest) : []
+  }
+}
+
+function loadFigures(before: MessagingRecord, after: MessagingRecord): LoadFigure[] {
   const { usedBytes, limitBytes, utilization } = after.memory
-  if (after.requests + after.handlerWait.count + usedBytes === 0) return []
   const seconds = (after.now - before.now) / 1_000
   const rateText = (count: number) => {
     const rate = count / seconds
@@ -55,9 +69,4 @@ export function loadFigures(before: MessagingRecord, after: MessagingRecord): Lo
       isAlarming: utilization > MAX_UTILIZATION,
     },
   ]
-}
-
-/** Whether the counters have begun again, because another process has responded. */
-export function isReset(before: MessagingRecord, after: MessagingRecord): boolean {
-  return after.requests < before.requests || after.handlerWait.count < before.handlerWait.count
 }

@@ -1,0 +1,69 @@
+/**
+ * The sessions of browsers. A cookie holds the ID and the end of its session, signed with the token, so
+ * every process that has the token accepts it. A sign-out is remembered by the process that handles it.
+ */
+import { createHash, createHmac, randomUUID } from 'node:crypto'
+import { BoundedSet } from '../util/bounded-map.ts'
+import { isSameSecret } from './access.ts'
+
+/** 30 days. */
+const SESSION_SECONDS = 2_592_000
+/** Beyond this limit, the oldest sign-out is forgotten. */
+const MAX_ENDED_SESSIONS = 4_096
+
+export interface Session {
+  readonly id: string
+  readonly expiresAt: number
+}
+
+export class Sessions {
+  readonly #token: string
+  /**
+   * Browsers share cookies between ports, so the name depends on the token. Otherwise two agents on one
+   * machine would overwrite each other's cookie.
+   */
+  readonly #cookieName: string
+  readonly #ended = new BoundedSet<string>(MAX_ENDED_SESSIONS)
+
+  constructor(token: string) {
+    this.#token = token
+    const hash = createHash('sha256').update(`folkmoot dashboard ${token}`).digest('hex')
+    this.#cookieName = `folkmoot-${hash.slice(0, 8)}`
+  }
+
+  /** Returns the header `Set-Cookie` of a new session. */
+  begin(now: number): string {
+    const content = `${randomUUID()}.${now + 1_000 * SESSION_SECONDS}`
+    return this.#cookie(`${content}.${this.#sign(content)}`, SESSION_SECONDS)
+  }
+
+  /** Returns the header `Set-Cookie` that removes the cookie. */
+  end(session: Session | undefined): string {
+    if (session !== undefined) this.#ended.add(session.id)
+    return this.#cookie('', 0)
+  }
+
+  /** The open session in a header `Cookie`. */
+  find(header: string, now: number): Session | undefined {
+    const prefix = `${this.#cookieName}=`
+    for (const cookie of header.split(/; */).filter((one) => one.startsWith(prefix))) {
+      const [id, end, signature = ''] = cookie.slice(prefix.length).split('.')
+      const session = { id, expiresAt: Number(end) }
+      if (isSameSecret(signature, this.#sign(`${id}.${end}`)) && this.isOpen(session, now)) return session
+    }
+    return undefined
+  }
+
+  isOpen({ id, expiresAt }: Session, now: number): boolean {
+    return now < expiresAt && !this.#ended.has(id)
+  }
+
+  #sign(content: string): string {
+    return createHmac('sha256', this.#token).update(`folkmoot session ${content}`).digest('base64url')
+  }
+
+  /** Scripts of the page cannot read it. */
+  #cookie(value: string, maxAgeSeconds: number): string {
+    return `${this.#cookieName}=${value}; HttpOnly; SameSite=Strict; Max-Age=${maxAgeSeconds}`
+  }
+}

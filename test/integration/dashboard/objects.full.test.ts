@@ -1,0 +1,84 @@
+/** The kinds of objects of a process in the HTTP interface and on the page. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { objects } from 'folkmoot/objects'
+import { eventually } from '../../support/eventually.ts'
+import { tolerantMember } from '../../support/members.ts'
+import { open, withoutBrowser } from './browser.ts'
+import { HEALTHY_KIND, simulateIncident } from './incident.ts'
+import { serve } from './served.ts'
+
+const NO_HOLDER = 'No process holds this kind, so its calls fail'
+
+test('shows each kind with its counts, and without keys', async (t) => {
+  const cluster = await tolerantMember(t, { nodeName: 'one' })
+  const server = await serve(t, cluster, { token: 'sesame' })
+  const url = `${server.url}v1/objects`
+  const listed = async () => (await fetch(url, { headers: { authorization: 'Bearer sesame' } })).json()
+  assert.deepEqual(await listed(), { kinds: [] })
+
+  const rooms = objects(cluster, 'rooms', { open: () => 'secret state', handle: () => 'done' })
+  objects(cluster, 'documents')
+  for (const key of ['secret one', 'secret two']) await rooms.request(key)
+  const none = { kept: 0, waiting: 0, hung: 0, unsaved: 0, failedWrites: 0, overdueAlarms: 0 }
+  assert.deepEqual(await listed(), {
+    kinds: [
+      { name: 'documents', isHolder: false, holders: 0, open: 0, ...none, trouble: NO_HOLDER },
+      { name: 'rooms', isHolder: true, holders: 1, open: 2, ...none, trouble: null },
+    ],
+  })
+  assert.equal((await fetch(url)).status, 401)
+
+  await t.test('on the page', { skip: withoutBrowser }, async (t) => {
+    const page = await open(t, server.url)
+    await page.getByLabel('Token').fill('sesame')
+    await page.keyboard.press('Enter')
+    const table = page.getByRole('region', { name: 'Objects' })
+    const shows = (cells: string) =>
+      eventually(
+        cells,
+        async () => (await table.locator('tbody :is(th, td)').allTextContents()).join(' ') === cells,
+      )
+    await shows(`documents 0 – – – – – – – ${NO_HOLDER} rooms 1 2 0 0 0 0 0 0`)
+    assert.equal(await table.locator('[data-alarming=true]').getAttribute('data-label'), 'Holders')
+    await rooms.request('secret three')
+    await shows(`documents 0 – – – – – – – ${NO_HOLDER} rooms 1 3 0 0 0 0 0 0`)
+    assert.doesNotMatch(await page.content(), /secret/)
+    server.fail(502)
+    await table.getByText(/^Last known objects, \d+ s old/).waitFor()
+  })
+})
+
+test('puts the kinds in trouble first, with the reason and the process', {
+  skip: withoutBrowser,
+}, async (t) => {
+  const sim = simulateIncident()
+  sim.kinds.clear()
+  const troubles = new Map([
+    [24, { failedWrites: 3, trouble: 'the storage fails: <b>디스크</b> is full' }],
+    [25, { overdueAlarms: 2 }],
+    [26, { unsaved: 1 }],
+  ])
+  for (let i = 0; i < 27; i++)
+    sim.kinds.set(`kind-${i + 10}`, { summary: () => ({ ...HEALTHY_KIND, ...troubles.get(i) }) })
+  const page = await open(t, (await serve(t, sim.cluster)).url)
+  const table = page.getByRole('region', { name: 'Objects' })
+  await table.getByText('Objects in web-1 only.').waitFor()
+  const names = await table.getByRole('rowheader').allTextContents()
+  assert.deepEqual(names.slice(0, 4), ['kind-34', 'kind-35', 'kind-36', 'kind-10'])
+  assert.deepEqual(await table.locator('.problem').allTextContents(), [
+    'the storage fails: <b>디스크</b> is full',
+    '2 alarm(s) are late or keep failing',
+    '1 object(s) cannot be saved. The log of this process has the error',
+  ])
+  const alarming = await table.locator('[data-alarming=true]').all()
+  const cells = alarming.map(
+    async (cell) => `${await cell.getAttribute('data-label')} ${await cell.textContent()}`,
+  )
+  assert.deepEqual(await Promise.all(cells), ['Failed writes 3', 'Overdue alarms 2', 'Unsaved 1'])
+  await page.getByRole('button', { name: '3 object kinds' }).waitFor()
+
+  troubles.clear()
+  await page.getByRole('button', { name: 'object kind' }).waitFor({ state: 'detached' })
+  assert.equal(await table.locator('.problem, [data-alarming=true]').count(), 0)
+})
