@@ -1,0 +1,101 @@
+/**
+ * Keeps the end of a process from losing its objects silently. A SIGINT or SIGTERM that would kill the process
+ * first stops its holders, and an exit with unsaved objects prints a line.
+ *
+ * If other code listens for the signal, that code decides. The listener of this file runs first and removes
+ * itself, since libraries like signal-exit kill the process only if they find no listener but their own.
+ */
+import { isMainThread } from 'node:worker_threads'
+import type { ObjectGuard } from '../cluster/environment.ts'
+import { onAbort } from '../util/abort-signals.ts'
+import { onExit } from './exit.ts'
+import { DUPLICATE_WINDOW_MS, killWith } from './process-signals.ts'
+import { queueMicrotask, setTimeout } from './timers.ts'
+
+const SIGNALS = ['SIGINT', 'SIGTERM'] as const
+/** The first copy of the package serves all others, which would otherwise take its listener for the application's. */
+const ADD_GUARD = Symbol.for('folkmoot.addObjectGuard')
+const IS_GUARD_LISTENER = Symbol.for('folkmoot.isGuardListener')
+
+/** The types of `process` accept only some events. */
+const emitter: NodeJS.EventEmitter = process
+const guards = new Set<ObjectGuard>()
+let ignoreExit: (() => void) | undefined
+/** The signal for which the holders are stopping. */
+let delayed: NodeJS.Signals | undefined
+
+export function guardObjects(guard: ObjectGuard, over: AbortSignal): void {
+  if (!(ADD_GUARD in process)) Object.defineProperty(process, ADD_GUARD, { value: addGuard })
+  const add: typeof addGuard = Reflect.get(process, ADD_GUARD)
+  onAbort(over, add(guard))
+}
+
+export function isGuardListener(listener: object): boolean {
+  return IS_GUARD_LISTENER in listener
+}
+
+/** Returns a function that removes the guard. */
+function addGuard(guard: ObjectGuard): () => void {
+  if (guards.size === 0) {
+    ignoreExit = onExit(reportUnsaved)
+    // Signals reach only the main thread.
+    if (isMainThread && delayed === undefined) listen()
+  }
+  guards.add(guard)
+  return () => {
+    guards.delete(guard)
+    if (guards.size > 0) return
+    ignoreExit?.()
+    if (delayed === undefined) stopListening()
+  }
+}
+
+function listen(): void {
+  Reflect.set(onSignal, IS_GUARD_LISTENER, true)
+  for (const signal of SIGNALS) emitter.prependListener(signal, onSignal)
+  emitter.on('newListener', onNewListener)
+}
+
+function stopListening(): void {
+  for (const signal of SIGNALS) emitter.off(signal, onSignal)
+  emitter.off('newListener', onNewListener)
+}
+
+/** A listener of `once()` that ran earlier would be gone before it is counted. */
+function onNewListener(event: string | symbol, listener: unknown): void {
+  if (listener === onSignal || !SIGNALS.some((signal) => signal === event)) return
+  queueMicrotask(() => {
+    // `off()` removes the last occurrence.
+    if (emitter.listeners(event).indexOf(onSignal) > 0)
+      emitter.prependListener(event, onSignal).off(event, onSignal)
+  })
+}
+
+/** `signal` is undefined if the application has emitted the event itself, which kills no process. */
+function onSignal(signal: NodeJS.Signals | undefined): void {
+  if (signal === undefined) return
+  if (emitter.listenerCount(signal) > 1) emitter.off(signal, onSignal)
+  else if (delayed === undefined) void stopAndRaise(signal)
+}
+
+async function stopAndRaise(signal: NodeJS.Signals): Promise<void> {
+  delayed = signal
+  // Without a listener, a second signal kills the process even if its event loop is blocked.
+  for (const other of SIGNALS) if (other !== signal) emitter.off(other, onSignal)
+  setTimeout(stopListening, DUPLICATE_WINDOW_MS).unref()
+  await Promise.allSettled([...guards].map((guard) => guard.stop()))
+  stopListening()
+  // The application may have begun to listen in the meantime.
+  if (emitter.listenerCount(signal) === 0) killWith(signal)
+  else process.kill(process.pid, signal)
+}
+
+/** A process warning or an asynchronous logger would come too late. */
+function reportUnsaved(): void {
+  const count = [...guards].reduce((sum, guard) => sum + guard.unsavedObjects(), 0)
+  if (count === 0) return
+  console.error(
+    `folkmoot: the process exits with ${count} object(s) that were not saved or moved. ` +
+      'Await drain() or shutdown() before process.exit(), or use handleSignals()',
+  )
+}

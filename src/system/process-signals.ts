@@ -1,0 +1,17 @@
+/** What `handleSignals()` and the guards of objects both need of signals. */
+import { constants } from 'node:os'
+import { setImmediate } from './timers.ts'
+
+/**
+ * A signal this soon after another one is a duplicate. Ctrl-C reaches an application under
+ * `npm start` from the terminal and from npm, and nodemon sends each signal two or three times.
+ */
+export const DUPLICATE_WINDOW_MS = 500
+
+/** Ends the process as the signal does without a listener. */
+export function killWith(signal: NodeJS.Signals): void {
+  // Windows cannot raise SIGBREAK or SIGHUP.
+  process.kill(process.pid, process.platform === 'win32' ? 'SIGKILL' : signal)
+  // Process 1 of a container ignores signals that it does not handle.
+  setImmediate(() => process.exit(128 + constants.signals[signal]))
+}
