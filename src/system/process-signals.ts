@@ -8,6 +8,9 @@ import { setImmediate } from './timers.ts'
  */
 export const DUPLICATE_WINDOW_MS = 500
 
+/** Marks the signal listener of the guards, which is not the application's. Copies of the package share it. */
+export const IS_GUARD_LISTENER = Symbol.for('folkmoot.isGuardListener')
+
 /** Ends the process as the signal does without a listener. */
 export function killWith(signal: NodeJS.Signals): void {
   // Windows cannot raise SIGBREAK or SIGHUP.

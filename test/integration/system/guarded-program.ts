@@ -2,8 +2,8 @@
 import { once } from 'node:events'
 import { writeSync } from 'node:fs'
 import { isMainThread, parentPort, Worker } from 'node:worker_threads'
-import { guardObjects } from '../../../src/system/object-guards.ts'
 import { deferred } from '../../../src/util/deferred.ts'
+import { guardObjects } from '../../../workers/main-thread/object-guards.ts'
 import { serveCalls } from '../../support/processes/child-process.ts'
 
 // `child-process.ts` listens for these.
@@ -29,7 +29,9 @@ const functions = {
   guard: (name: string) => guard(name),
 
   async guardInAnotherCopy(name: string): Promise<void> {
-    const copy = await import(new URL('../../../src/system/object-guards.js?copy', import.meta.url).href)
+    const copy = await import(
+      new URL('../../../workers/main-thread/object-guards.js?copy', import.meta.url).href
+    )
     guard(name, copy.guardObjects)
   },
 
