@@ -6,7 +6,7 @@ import { writeKeyring } from '../../../../src/dispatch/files/keyring.ts'
 import { writeTags } from '../../../../src/dispatch/files/tags-file.ts'
 import type { DispatchCommand } from '../../../../src/mail/commands.ts'
 import type { FileOperation, FileOutcome } from '../../../../src/mail/mail.ts'
-import type { ClusterOptions } from '../../../../src/options/options.ts'
+import { AGENT_SETTINGS, type ClusterOptions } from '../../../../src/options/options.ts'
 import { encodeTagFilter } from '../../../../src/wire/messages/query-filters.ts'
 import { LoneDispatch } from '../../../support/actors/dispatch-alone.ts'
 import { textOf, utf8 } from '../../../support/text.ts'
@@ -120,6 +120,16 @@ test('does not start with a file that is unreadable or malformed, or with an unr
       disk.failing.add(`read ${unreadable}`)
       assert.equal(disk.restore(options).outcome, 'ERR_FILE_UNREADABLE')
     }
+  }
+})
+
+test('records an event during the start only for an agent, whose handlers run already', () => {
+  for (const isAgent of [false, true]) {
+    const agent = isAgent && { [AGENT_SETTINGS]: { retrySeeds: [] } }
+    const member = new Disk().restore({ snapshotPath: 'snapshot', ...agent })
+    member.lone.userEvent('deploy')
+    assert.equal(member.lone.operations.length, isAgent ? 1 : 0)
+    member.run({ type: 'confirm-start' })
   }
 })
 

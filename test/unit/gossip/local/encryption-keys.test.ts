@@ -47,6 +47,20 @@ test('answers a push/pull under any of its keys with its first key', () => {
   assert.equal(lone.stats()['memberlist.size.remote.count'], 1)
 })
 
+test('reports once that a peer has its keys, which a state without a live peer does not show', () => {
+  const options = { encryptionKeys: [keyOf(1)] }
+  const lone = new LoneGossip({ ...options, keyringFile: 'keys.json' })
+  const peer = framingFor(options)
+  const reportsAfter = (stream: number) => {
+    answerTo(lone, writeStream(STATE, peer), peer, stream)
+    return lone.toDispatch.filter(({ type }) => type === 'peer-met').length
+  }
+  assert.equal(reportsAfter(1), 0)
+  lone.receive(alive({ name: 'peer', incarnation: 1 }))
+  assert.equal(reportsAfter(2), 1)
+  assert.equal(reportsAfter(3), 1)
+})
+
 test('refuses streams with another key or label', () => {
   const options = { encryptionKeys: [keyOf(1)], label: 'east' }
   const ours = framingFor(options)
