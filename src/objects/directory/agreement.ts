@@ -14,28 +14,36 @@
  *     agreed    --- invite --->                   closes the owner's objects at their free moments
  *               <-- batch: their states           (`hand-over.ts`)
  *
- *     A new round begins at a new view, at a second answer of a holder, and after a pause of this process.
+ *     A new round begins at a new view, at a second or late answer, and after a pause of this process.
  *
  * Two processes that both own a key have different views. Each needs an answer that the other has given
  * in that view, so the later one learns of the object. Until it has agreed, a process opens only the keys
  * that it has owned in every view since it last agreed.
  *
+ * A round does not wait for a silent holder, nor longer than 10 s for anything else. Known copies then serve,
+ * move and close as usual, and only the keys that such a holder may have stay closed (`ownership.ts`).
+ *
  * Processes that do not list each other can both open a key. A holder answers again after each change of
- * its view and each pause, so the owner finds both copies when they meet.
+ * its view and each pause, so the owner finds both copies when they meet (`conflicts.ts`).
  */
 import { BoundedMap } from '../../util/bounded-map.ts'
 import type { Answer, ListedCopy, Question, RuleMessage } from '../protocol.ts'
-import { type Copy, MissingHolders, resolveConflict } from './conflicts.ts'
-import { Candidates, View } from './view.ts'
+import { type Copy, MissingHolders } from './conflicts.ts'
+import { Fence } from './fence.ts'
+import { Ownership } from './ownership.ts'
+import { Round } from './round.ts'
+import { View } from './view.ts'
 
 /** A page is read in one turn of the event loop. */
 const MAX_COPIES_PER_PAGE = 10_000
 /** The question of a process that has left the view is kept, since it may return. The oldest is forgotten. */
 const MAX_QUESTIONS = 4_096
-/** After a pause, a process can take some seconds to learn of the members that have joined meanwhile. */
-const MAX_UNLISTED_WAIT_MS = 10_000
+/** For the holders in each phase of a round, for unreachable members, and for a holder that is not listed yet. */
+const MAX_WAIT_MS = 10_000
 
 export interface AgreementPorts {
+  /** Where the kind keeps what outlasts a process. A storage rejects a stale copy, and `save` does not. */
+  readonly persistence: 'storage' | 'save' | 'none'
   /** Delivers the messages once and in order, while the receiver is in the view. They have one type. */
   send(to: string, messages: readonly RuleMessage[]): void
   /** The copies in this process whose keys belong to an owner. */
@@ -45,8 +53,12 @@ export interface AgreementPorts {
   isSettled(): boolean
   /** Forgets the copies of these keys, and closes those that are open. */
   drop(keys: readonly string[]): void
-  /** A copy has stayed, although a minority has opened and closed its key meanwhile. */
+  /** The copy in this process has won against another. */
+  onWon(key: string): void
+  /** A copy has stayed, although another process has opened and closed its key meanwhile. */
   onOverruled(key: string): void
+  /** This process goes on, although these members may hold any key. */
+  onUnreachable(names: readonly string[]): void
   /** The keys of this owner, which may be this process, can now open, close and move. */
   onDecided(owner: string): void
 }
@@ -55,27 +67,8 @@ export interface AgreementPorts {
 interface OwnerRound {
   readonly question: Question
   stage: 'asked' | 'answered' | 'dropping' | 'invited'
-}
-
-/** This process as an owner. */
-class Round {
-  readonly number: number
-  phase: 'asking' | 'dropping' | 'agreed' = 'asking'
-  /** The holders whose answers, or whose `dropped`, are missing. */
-  readonly awaited = new Set<string>()
-  /** Those whose first page has arrived. */
-  readonly answered = new Set<string>()
-  /** Those that hold keys of this owner. */
-  readonly listers = new Set<string>()
-  readonly copies = new Map<string, Copy>()
-  /** The further copies of the keys in `copies`. */
-  readonly rivals = new Map<string, Copy[]>()
-  /** Whether a holder that has agreed before shares the view. */
-  isVouched = false
-
-  constructor(number: number) {
-    this.number = number
-  }
+  /** The keys that the invitation leaves out. */
+  postponed?: ReadonlySet<string>
 }
 
 export class Agreement {
@@ -84,46 +77,77 @@ export class Agreement {
   readonly #self: string
   readonly #ports: AgreementPorts
   readonly #owners = new BoundedMap<string, OwnerRound>(MAX_QUESTIONS)
-  /** The holders that have asked since a pause, and that no view has had since then, with the time. */
-  readonly #unlisted = new BoundedMap<string, number>(MAX_QUESTIONS)
-  #round = new Round(0)
-  /** The keys of this process that others hold. */
-  #elsewhere = new Map<string, Copy>()
-  /**
-   * The candidates of all views since the last agreement. A key that this process wins among them was its
-   * own in each of these views. Undefined if no key was.
-   */
-  #allCandidates: Candidates | undefined
-  #knowsAllMembers = false
-  #isEstablished = false
-  #hasPaused = false
+  readonly #ownership: Ownership
+  readonly #fence = new Fence()
+  #round = new Round(0, 0)
 
   constructor(self: string, ports: AgreementPorts) {
     this.#self = self
     this.#ports = ports
+    this.#ownership = new Ownership(self)
   }
 
   get isAgreed(): boolean {
     return this.#round.phase === 'agreed'
   }
 
-  /** Whether others may have opened the keys of this process. Then it serves and closes nothing. */
-  get isFenced(): boolean {
-    return this.#hasPaused || !this.view.holders.has(this.#self)
+  /** False before the join, and after the member has left. Then others own all keys. */
+  get isListed(): boolean {
+    return this.view.holders.has(this.#self)
   }
 
-  /** The holders that the current round waits for. */
+  /** From a pause of this process until its next agreement. */
+  get hasPaused(): boolean {
+    return this.#fence.hasPaused && this.isListed
+  }
+
+  /** Whether the others have declared this process failed in its last pause, and not all have answered since. */
+  get wasMissed(): boolean {
+    return this.#fence.wasMissed
+  }
+
+  /** Until then, a key that closes leaves a tombstone. */
+  get knowsAllCopies(): boolean {
+    return this.isAgreed && this.missing.isEmpty && this.#ownership.unanswered.size === 0
+  }
+
+  /** The holders that keys wait for. */
   get awaited(): string[] {
-    return [...this.#round.awaited, ...this.#unlisted.keys()]
+    if (!this.isAgreed) return [...this.#round.awaited, ...this.#fence.unlisted]
+    return this.#ownership.hasDoubts ? [...this.#ownership.unanswered] : []
   }
 
   /** Whether this process may open a key of which it has no copy, unless `holderOf()` names one. */
   owns(hash: number): boolean {
-    return this.#allCandidates?.ownerOf(hash) === this.#self
+    return this.#ownership.owns(hash)
   }
 
   holderOf(key: string): string | undefined {
-    return this.#elsewhere.size === 0 ? undefined : this.#elsewhere.get(key)?.holder
+    return this.#ownership.holderOf(key)
+  }
+
+  /** Whether the owner has found that the copy in this process stays. Only then may it save or move. */
+  isDecided(owner: string | undefined, key: string): boolean {
+    if (owner === this.#self) return this.isAgreed && !this.isPostponed(key)
+    const round = owner === undefined ? undefined : this.#owners.get(owner)
+    return round?.stage === 'invited' && !round.postponed?.has(key)
+  }
+
+  /** Whether a copy from before a pause may serve again. Saved data comes before serving beside a sick holder. */
+  isCleared(owner: string | undefined, key: string): boolean {
+    const mayOverwrite = this.#ports.persistence === 'save' && this.#fence.mayMissSaves
+    return !this.#fence.hasPaused && !mayOverwrite && this.isDecided(owner, key)
+  }
+
+  isPostponed(key: string): boolean {
+    const { postponed } = this.#round
+    return postponed.size > 0 && postponed.has(key)
+  }
+
+  /** Undefined if that holder has never asked. */
+  hasStorage(id: string): boolean | undefined {
+    const question = this.#owners.get(id)?.question
+    return question && question.hasStorage === true
   }
 
   /** The round in which an owner has invited this process to hand its keys over. */
@@ -137,8 +161,10 @@ export class Agreement {
     return this.isAgreed && round === this.#round.number
   }
 
-  onAdopted(key: string): void {
-    this.#elsewhere.delete(key)
+  /** The key has another `owner` than this process if that one is silent for the sender. */
+  onAdopted(key: string, owner: string | undefined): void {
+    this.#ownership.onAdopted(key)
+    this.#answerAgain([owner])
   }
 
   /** The owner has refused a batch, so its next question is on its way. */
@@ -147,35 +173,34 @@ export class Agreement {
     if (known?.stage === 'invited' && known.question.round === round) known.stage = 'answered'
   }
 
-  /** `knowsAllMembers`: no live member has unknown subscriptions. The view may be the current one. */
-  onView(view: View, knowsAllMembers: boolean, now: number): void {
-    this.#knowsAllMembers = knowsAllMembers
-    if (view === this.view) return this.advance(now)
+  /** `affected`: the old and new owners of the copies whose owner changes. The view may be the current one. */
+  onView(view: View, now: number, affected: Iterable<string | undefined> = []): void {
+    const before = this.view
+    if (view === before) return this.advance(now)
     this.view = view
-    for (const id of view.holders.keys()) this.#unlisted.delete(id)
-    const lists = [this.#allCandidates?.ids ?? [], view.candidates.ids]
-    const isInBoth = lists.every((ids) => ids.includes(this.#self))
-    this.#allCandidates = isInBoth ? new Candidates(lists.flat()) : undefined
-    this.#startAnew(now)
+    this.#fence.onListed(view.holders.keys())
+    this.#ownership.onView(view)
+    if (view.digest !== before.digest) return this.#startAnew(now)
+    // Only the unreachable members have changed, as they do at each broken link.
+    if (before.silent.length + view.silent.length + this.#ownership.unanswered.size === 0)
+      return this.advance(now)
+    // Each holder notices a silence at its own time, and each further answer would start a round.
+    this.#answerAgain([...affected, ...before.silent, ...view.silent])
+    this.#ask(now)
   }
 
   /** This process has not run for so long that others may have declared it failed. */
   onPause(now: number): void {
-    this.#hasPaused = true
-    this.#allCandidates = undefined
+    this.#fence.onPause()
+    this.#ownership.onPause()
     this.#startAnew(now)
   }
 
   onTick(now: number): void {
     if (this.missing.expire(now) && this.isAgreed) this.#ports.onDecided(this.#self)
-    for (const [id, askedAt] of this.#unlisted) {
-      if (now - askedAt < MAX_UNLISTED_WAIT_MS) continue
-      this.#unlisted.delete(id)
-      this.advance(now)
-    }
-    // Another holder may have agreed since its answer, and can vouch for the view now.
-    const { phase, awaited } = this.#round
-    if (!this.#isEstablished && phase === 'asking' && awaited.size === 0) this.#ask(now)
+    this.#fence.forgetUnlistedUntil(now - MAX_WAIT_MS)
+    if (!this.isAgreed) this.advance(now)
+    else if (this.#round.postponed.size > 0) this.#ask(now)
   }
 
   receive(from: string, message: RuleMessage, now: number): void {
@@ -183,7 +208,7 @@ export class Agreement {
     const isOfOwner = owner?.stage === 'answered' && owner.question.round === message.round
     const isOfRound = message.round === this.#round.number
     if (message.type === 'question') this.#onQuestion(from, message, now)
-    else if (message.type === 'answer' && isOfRound) this.#onAnswer(from, message, now)
+    else if (message.type === 'answer') this.#onAnswer(from, message, now)
     else if (message.type === 'dropped' && isOfRound && this.#round.phase === 'dropping')
       this.#round.awaited.delete(from)
     else if (message.type === 'drop' && isOfOwner) {
@@ -191,6 +216,7 @@ export class Agreement {
       this.#ports.drop(message.keys)
     } else if (message.type === 'invite' && isOfOwner) {
       owner.stage = 'invited'
+      owner.postponed = new Set(message.postponed)
       this.#ports.onDecided(from)
     }
     this.advance(now)
@@ -198,57 +224,96 @@ export class Agreement {
 
   /** Takes the steps that are due. Call it when `isSettled()` may have become true. */
   advance(now: number): void {
-    if (!this.view.holders.has(this.#self) || !this.#ports.isSettled()) return
+    if (!this.isListed || !this.#ports.isSettled()) return
     for (const [id, owner] of this.#owners) this.#respond(id, owner, now)
     const round = this.#round
-    if (round.awaited.size > 0 || this.#unlisted.size > 0) return
-    // Without a holder that vouches for the view, a member with unknown subscriptions may hold any key.
-    const isComplete = this.#isEstablished || round.isVouched || this.#knowsAllMembers
-    if (round.phase === 'asking' && isComplete) this.#decide(round)
-    if (round.phase === 'dropping' && round.awaited.size === 0 && this.#ports.isSettled()) this.#agree(round)
+    if (round.phase === 'asking' && this.#mayGoOn(round, now)) this.#compare(round, now)
+    if (round.phase === 'dropping' && this.#mayGoOn(round, now) && this.#ports.isSettled()) this.#agree(round)
+    this.#noteSharedView()
+  }
+
+  #mayGoOn({ phaseStartedAt, phase, awaited, answered }: Round, now: number): boolean {
+    const { silent, unreachable } = this.view
+    if (this.#fence.unlisted.length > 0) return false
+    if (now - phaseStartedAt >= MAX_WAIT_MS) return true
+    // Until a holder that knows the others answers, a member with unknown subscriptions may hold any key.
+    const isUninformed =
+      this.#ownership.shared === undefined || (this.#fence.hasPaused && answered.size === 0)
+    if (phase === 'asking' && isUninformed && unreachable.length > 0) return false
+    // If nobody responds after a pause, all holders may have been replaced.
+    if (this.#fence.hasPaused && answered.size === 0) return awaited.size === 0
+    return awaited.size <= silent.length && [...awaited].every((id) => silent.includes(id))
+  }
+
+  #noteSharedView(): void {
+    const { holders, candidates, digest } = this.view
+    const ownership = this.#ownership
+    if (ownership.shared === candidates || !this.isAgreed || ownership.unanswered.size > 0) return
+    const hasIt = (id: string): boolean => id === this.#self || this.#owners.get(id)?.question.view === digest
+    if ([...holders.keys()].every(hasIt)) ownership.shared = candidates
+  }
+
+  #answerAgain(ids: Iterable<string | undefined>): void {
+    for (const id of ids) {
+      const owner = id === undefined ? undefined : this.#owners.get(id)
+      if (owner !== undefined) owner.stage = 'asked'
+    }
   }
 
   /** Earlier answers no longer count, in either direction. */
   #startAnew(now: number): void {
-    for (const owner of this.#owners.values()) owner.stage = 'asked'
+    this.#answerAgain(this.#owners.keys())
     this.#ask(now)
   }
 
   #ask(now: number): void {
-    const round = new Round(this.#round.number + 1)
+    const round = new Round(this.#round.number + 1, now)
+    const { digest, holders, ready, silent } = this.view
+    const question: Question = {
+      type: 'question',
+      round: round.number,
+      view: digest,
+      holders: [...holders.keys()],
+      ready,
+      silent,
+      hasStorage: this.#ports.persistence === 'storage',
+    }
     this.#round = round
-    for (const id of this.view.holders.keys()) {
+    for (const id of holders.keys()) {
       if (id === this.#self) continue
       round.awaited.add(id)
-      this.#ports.send(id, [{ type: 'question', round: round.number, view: this.view.digest }])
+      this.#ports.send(id, [this.missing.has(id) ? { ...question, wasMissed: true } : question])
     }
     this.advance(now)
   }
 
   #onQuestion(from: string, question: Question, now: number): void {
     this.#owners.set(from, { question, stage: 'asked' })
-    // If all holders were replaced during the pause, this one would agree with itself, and save stale copies.
-    if (this.#hasPaused && !this.view.holders.has(from) && !this.#unlisted.has(from))
-      this.#unlisted.set(from, now)
+    if (question.wasMissed) this.#fence.onMissed()
+    if (!this.view.holders.has(from)) this.#fence.onUnlistedHolder(from, now)
   }
 
   #respond(id: string, owner: OwnerRound, now: number): void {
-    const { round, view } = owner.question
-    if (owner.stage === 'dropping') this.#ports.send(id, [{ type: 'dropped', round }])
-    else if (owner.stage === 'asked' && view === this.view.digest)
-      this.#ports.send(id, this.#answer(round, this.#ports.copiesFor(id, now), now))
+    const { question, stage } = owner
+    if (stage === 'dropping') this.#ports.send(id, [{ type: 'dropped', round: question.round }])
+    else if (stage === 'asked' && this.view.hears(id) && this.view.matches(question, [id, this.#self]))
+      this.#ports.send(id, this.#answer(id, question.round, now))
     else return
     owner.stage = 'answered'
   }
 
-  #answer(round: number, copies: readonly ListedCopy[], now: number): Answer[] {
+  #answer(owner: string, round: number, now: number): Answer[] {
+    const copies = this.#ports.copiesFor(owner, now)
+    const { shared } = this.#ownership
     const pages = Math.max(1, Math.ceil(copies.length / MAX_COPIES_PER_PAGE))
     return Array.from({ length: pages }, (_, page) => ({
       type: 'answer',
       round,
       page,
       pages,
-      isEstablished: this.#isEstablished,
+      isEstablished: shared !== undefined,
+      shared: shared?.ids,
+      sightings: page === 0 ? this.#ownership.sightingsFor(owner, this.view) : [],
       missing: page === 0 ? this.missing.list(now) : [],
       copies: copies.slice(page * MAX_COPIES_PER_PAGE, (page + 1) * MAX_COPIES_PER_PAGE),
     }))
@@ -256,42 +321,23 @@ export class Agreement {
 
   #onAnswer(holder: string, answer: Answer, now: number): void {
     const round = this.#round
-    // Its view has changed and changed back, or it has paused, so the first answer is out of date.
-    if (answer.page === 0 && round.answered.has(holder)) return this.#ask(now)
-    round.answered.add(holder)
-    round.isVouched ||= answer.isEstablished
-    for (const [id, ageMs] of answer.missing)
-      if (!this.view.holders.has(id)) this.missing.add(id, now - ageMs)
-    for (const [key, ageMs, side, isTrace] of answer.copies) {
-      const copy = { holder, since: now - ageMs, side, isTrace }
-      if (round.copies.has(key)) round.rivals.set(key, [...(round.rivals.get(key) ?? []), copy])
-      else round.copies.set(key, copy)
-    }
-    if (answer.copies.length > 0) round.listers.add(holder)
-    if (answer.page === answer.pages - 1) round.awaited.delete(holder)
+    const { holders } = this.view
+    if (answer.missing.some(([id]) => id === this.#self)) this.#fence.onMissed()
+    // A silent holder has not listed the keys that it owns in its own view. The end of its silence starts a round.
+    if (answer.round !== round.number || !this.view.hears(holder)) return
+    // Its view has changed and changed back, or it has paused, so its first answer is out of date.
+    if (round.phase !== 'asking' || (answer.page === 0 && round.answered.has(holder))) return this.#ask(now)
+    if (answer.isEstablished) this.#ownership.inherit(answer.shared ?? holders.keys())
+    for (const [key, seenIn] of answer.sightings ?? []) this.#ownership.onSighting(key, seenIn)
+    for (const [id, ageMs] of answer.missing) if (!holders.has(id)) this.missing.add(id, now - ageMs)
+    round.addAnswer(holder, answer, holders.size, now)
   }
 
-  /** Leaves one copy of each key. */
-  #decide(round: Round): void {
-    const losers = new Map<string, string[]>()
-    for (const [key, copy] of round.copies) {
-      const own = this.#ports.copyOf(key)
-      if (own === undefined && !round.rivals.has(key)) continue
-      const copies = [copy, ...(round.rivals.get(key) ?? []), ...(own ? [own] : [])]
-      const { winner, overrulesTrace } = resolveConflict(copies, this.view.holders.size)
-      if (overrulesTrace) this.#ports.onOverruled(key)
-      if (winner === own) round.copies.delete(key)
-      else round.copies.set(key, winner)
-      for (const { holder } of copies) {
-        if (holder === winner.holder) continue
-        const keys = losers.get(holder) ?? []
-        losers.set(holder, keys)
-        keys.push(key)
-      }
-    }
-    round.phase = 'dropping'
-    round.rivals.clear()
-    this.#elsewhere = round.copies
+  #compare(round: Round, now: number): void {
+    const { losers, won, overruled } = round.compare((key) => this.#ports.copyOf(key), now)
+    this.#noteUnanswered(round)
+    for (const key of overruled) this.#ports.onOverruled(key)
+    for (const key of won) this.#ports.onWon(key)
     this.#ports.drop(losers.get(this.#self) ?? [])
     losers.delete(this.#self)
     for (const [holder, keys] of losers) {
@@ -300,13 +346,27 @@ export class Agreement {
     }
   }
 
+  #noteUnanswered({ awaited, copies }: Round): void {
+    const { view } = this
+    const ids = [...view.holders.keys()]
+    if (this.#ownership.shared === undefined && view.unreachable.length > 0)
+      this.#ports.onUnreachable(view.unreachable)
+    const isComplete = awaited.size + view.unreachable.length === 0
+    const toldOf = isComplete ? [] : ids.flatMap((id) => this.#owners.get(id)?.question.ready ?? [])
+    // In the deploy that adds a storage, a new row would replace a state that a silent holder has in memory.
+    const isStored = this.#ports.persistence === 'storage' && ids.every((id) => this.hasStorage(id) !== false)
+    this.#ownership.onCompared(view, { awaited, copies, toldOf, wasMissed: this.wasMissed, isStored })
+    awaited.clear()
+  }
+
   #agree(round: Round): void {
+    const postponed = [...round.postponed]
     round.phase = 'agreed'
-    this.#isEstablished = true
-    this.#hasPaused = false
-    this.#allCandidates = this.view.candidates
-    this.missing.onReturned(this.view.holders.keys())
-    for (const holder of round.listers) this.#ports.send(holder, [{ type: 'invite', round: round.number }])
+    this.#ownership.onAgreed(this.view)
+    this.#fence.onAgreed(round.answered.size, this.#ownership.unanswered.size)
+    this.missing.onReturned(round.answered)
+    for (const holder of round.listers)
+      this.#ports.send(holder, [{ type: 'invite', round: round.number, postponed }])
     this.#ports.onDecided(this.#self)
   }
 }

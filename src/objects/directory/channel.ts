@@ -1,8 +1,8 @@
 /**
  * Delivers control messages to the other holders: once, in order, and in parts if they are large.
  *
- * A broken link says nothing about a request, so each part is repeated until its receiver has responded
- * or has left the view. The receiver recognizes a repeated part by its number.
+ * A broken link says nothing about a request, so each part is repeated until its receiver has responded,
+ * has left the view, or is silent. The receiver recognizes a repeated part by its number.
  */
 import type { ObjectHooks } from '../../cluster/object-hooks.ts'
 import type { Message } from '../../links/types.ts'
@@ -18,11 +18,12 @@ const MAX_PARTS = (7 * MAX_STATE_BYTES) / PART_BYTES
 /** The oldest is forgotten. */
 const MAX_SENDERS = 4_096
 
-/** `unknown`: the receiver has left the view, and may have taken the message or not. */
+/** `unknown`: the receiver has left the view or is silent, and may have taken the message or not. */
 export type Outcome = 'taken' | 'refused' | 'unknown'
 
 export interface ChannelPorts {
   isHolder(id: string): boolean
+  isSilent(id: string): boolean
   /** Returns false to refuse the message. */
   receive(from: string, message: Control): boolean
 }
@@ -116,6 +117,7 @@ export class Channel {
         const reply = await this.#hooks.request(processOf(to), this.#topic, part, { headers })
         return 'text' in reply && reply.text() === 'true' ? 'taken' : 'refused'
       } catch {
+        if (this.#ports.isSilent(to)) break
         // At the shutdown, the pause ends early and the view has no holders.
         await this.#hooks.sleep(backoffDelay(failures, RETRY_MS.min, RETRY_MS.max)).catch(() => undefined)
       }

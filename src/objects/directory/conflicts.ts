@@ -1,42 +1,43 @@
 /**
  * Which of several copies of a key stays, after processes that were cut off from each other meet again.
  *
- * The newer copy may have closed by then. So while a holder is missing, a key that closes without a state
- * leaves a trace, which moves and is listed like any copy.
+ * A copy may have saved and closed by then. So while a holder is missing, a key that closes without a state
+ * leaves a tombstone, which moves and is listed like any copy.
  */
 import { BoundedMap } from '../../util/bounded-map.ts'
 import type { MissingHolder } from '../protocol.ts'
+import { type History, isYoung } from './history.ts'
 
 /** As long as members try to reconnect to a failed one by default. */
 export const MAX_MISSING_MS = 86_400_000
-/** Traces last as long as any holder is missing, so the oldest can be forgotten. */
+/** Tombstones last as long as any holder is missing, so the oldest can be forgotten. */
 const MAX_MISSING_HOLDERS = 256
 
-export interface Copy {
+export interface Copy extends Readonly<History> {
   readonly holder: string
-  /** When the key was opened without a state. For a trace: when it was closed. */
-  readonly since: number
-  /** The number of holders in the view at that time. */
-  readonly side: number
-  readonly isTrace: boolean
+  readonly isTombstone: boolean
+  /** Whether its `save` has begun and not ended. */
+  readonly isSaving: boolean
 }
 
-interface Resolution {
-  readonly winner: Copy
-  /** Whether the key was closed elsewhere during the life of the winner. Nobody else reports that. */
-  readonly overrulesTrace: boolean
-}
-
-/** The newest copy wins, unless a minority of the `holders` has opened it. */
-export function resolveConflict(copies: readonly Copy[], holders: number): Resolution {
-  const newestFirst = copies.toSorted((a, b) => b.since - a.since)
-  // A key that was closed before each of the other copies opened is in conflict with none of them.
-  const oldestLive = newestFirst.findLastIndex(({ isTrace }) => !isTrace)
-  const contenders = newestFirst.slice(0, Math.max(0, oldestLive) + 1)
-  const winner = contenders.find(({ side }) => 2 * side >= holders) ?? contenders[contenders.length - 1]
-  const overrulesTrace =
-    !winner.isTrace && copies.some(({ isTrace, since }) => isTrace && since > winner.since)
-  return { winner, overrulesTrace }
+/**
+ * 1. A copy loses if another has saved a call that came after all of its own.
+ * 2. A young copy loses against an older one that has had a call.
+ * 3. Otherwise the copy with more calls stays.
+ */
+export function resolveConflict(copies: readonly Copy[], now: number): Copy {
+  // A key that was closed before another copy opened is in no conflict with that one.
+  const isSuperseded = ({ isTombstone, usedAt }: Copy): boolean =>
+    isTombstone && copies.some((other) => !other.isTombstone && other.openedAt > usedAt)
+  const rivals = copies.filter((copy) => !isSuperseded(copy))
+  const lastSavedAt = Math.max(...rivals.map(({ savedAt }) => savedAt))
+  const oldestFirst = rivals
+    .filter(({ usedAt }) => usedAt >= lastSavedAt)
+    .sort((a, b) => a.openedAt - b.openedAt)
+  return oldestFirst.reduce((older, newer) => {
+    const mayReplace = older.calls === 0 || !isYoung(newer, now)
+    return mayReplace && newer.calls > older.calls ? newer : older
+  })
 }
 
 /** The holders that were declared failed, and may still run. Answers pass them on to new processes. */

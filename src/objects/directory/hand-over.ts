@@ -1,38 +1,50 @@
 /**
- * Sends closed entries to the owners that have invited them. Each owner gets one batch at a time, so the
- * entries that close meanwhile form the next one.
+ * Sends closed keys to the owners that have invited them. Each owner gets one batch at a time, so the keys
+ * that close meanwhile form the next one.
  */
-
-import type { Entry } from '../entries.ts'
-import type { MovedEntry } from '../protocol.ts'
+import type { Clock } from '../../cluster/object-hooks.ts'
+import { TYPES_MARK } from '../../util/types-mark.ts'
+import type { MovedKey } from '../protocol.ts'
+import { type Closed, TOMBSTONE } from '../slot.ts'
+import { ENCODED } from '../states.ts'
 import type { Agreement } from './agreement.ts'
 import type { Channel, Outcome } from './channel.ts'
+import { type History, readHistory, writeHistory } from './history.ts'
 
-/** A batch ends with the entry that exceeds this. */
+/** A batch ends with the key that exceeds this. */
 const MAX_BATCH_BYTES = 2 ** 19
-const ENTRY_OVERHEAD_BYTES = 32
+const KEY_OVERHEAD_BYTES = 96
 
-export interface HandOverPorts {
-  onSent(entries: readonly Entry[], outcome: Outcome): void
+/** What moves of a slot. */
+export interface Parcel {
+  readonly key: string
+  readonly history: History
+  readonly content: Closed | undefined
+  readonly alarm: number | undefined
+}
+
+export interface HandOverPorts<Item> {
+  readonly clock: Clock
+  onSent(items: readonly Item[], outcome: Outcome): void
   onSettled(): void
 }
 
-interface Route {
+interface Route<Item> {
   /** Of the invitation. */
   readonly round: number
-  readonly outbox: Entry[]
+  readonly outbox: Item[]
 }
 
-export class HandOver {
-  /** The entries that wait for a batch, or for its outcome. */
+export class HandOver<Item extends Parcel & { readonly owner: string | undefined }> {
+  /** The keys that wait for a batch, or for its outcome. */
   size = 0
   readonly #agreement: Agreement
-  readonly #channel: Channel
-  readonly #ports: HandOverPorts
-  /** Only owners with such entries have one. */
-  readonly #routes = new Map<string, Route>()
+  readonly #channel: Pick<Channel, 'send'>
+  readonly #ports: HandOverPorts<Item>
+  /** Only owners with such keys have one. */
+  readonly #routes = new Map<string, Route<Item>>()
 
-  constructor(agreement: Agreement, channel: Channel, ports: HandOverPorts) {
+  constructor(agreement: Agreement, channel: Pick<Channel, 'send'>, ports: HandOverPorts<Item>) {
     this.#agreement = agreement
     this.#channel = channel
     this.#ports = ports
@@ -45,17 +57,21 @@ export class HandOver {
     return true
   }
 
-  add(entry: Entry, owner: string, round: number): void {
+  /** The owner of the key has invited it. */
+  add(item: Item): void {
+    const { owner } = item
+    const round = this.#agreement.invitationOf(owner)
+    if (owner === undefined || round === undefined) throw new Error('a key cannot move without an invitation')
     const known = this.#routes.get(owner)
     const route = known ?? { round, outbox: [] }
-    route.outbox.push(entry)
+    route.outbox.push(item)
     this.size += 1
     if (known !== undefined) return
     this.#routes.set(owner, route)
-    setImmediate(() => this.#sendNext(owner, route))
+    this.#ports.clock.defer(() => this.#sendNext(owner, route))
   }
 
-  #sendNext(owner: string, route: Route): void {
+  #sendNext(owner: string, route: Route<Item>): void {
     const { round, outbox } = route
     if (outbox.length === 0 || this.#agreement.invitationOf(owner) !== round) {
       this.#routes.delete(owner)
@@ -63,8 +79,8 @@ export class HandOver {
       return this.#ports.onSettled()
     }
     const batch = takeBatch(outbox)
-    const now = performance.now()
-    const entries = batch.map((entry) => movedEntryOf(entry, now))
+    const now = this.#ports.clock.now()
+    const entries = batch.map((item) => writeMovedKey(item, now))
     this.#channel.send(owner, [{ type: 'batch', round, entries }], (outcome) => {
       if (outcome !== 'taken') this.#agreement.onRefused(owner, round)
       this.#finish(batch, outcome)
@@ -72,19 +88,44 @@ export class HandOver {
     })
   }
 
-  #finish(entries: readonly Entry[], outcome: Outcome): void {
-    this.size -= entries.length
-    this.#ports.onSent(entries, outcome)
+  #finish(items: readonly Item[], outcome: Outcome): void {
+    this.size -= items.length
+    this.#ports.onSent(items, outcome)
   }
 }
 
-function takeBatch(outbox: Entry[]): Entry[] {
+function takeBatch<Item extends Parcel>(outbox: Item[]): Item[] {
   let count = 0
   for (let bytes = 0; count < outbox.length && bytes < MAX_BATCH_BYTES; count++)
-    bytes += ENTRY_OVERHEAD_BYTES + outbox[count].key.length + outbox[count].state.length
+    bytes += KEY_OVERHEAD_BYTES + outbox[count].key.length + textOf(outbox[count].content).length
   return outbox.splice(0, count)
 }
 
-function movedEntryOf({ key, since, side, isActive, state }: Entry, now: number): MovedEntry {
-  return [key, Math.round(now - since), side, isActive, state]
+/** Empty for a tombstone. */
+function textOf(content: Closed | undefined): string {
+  return content?.name === 'kept' && typeof content.state === 'string' ? content.state : ''
+}
+
+/** The types of a state have a column of their own, so that a holder of 2.0.0 can read its JSON. */
+function writeMovedKey({ key, history, content, alarm }: Parcel, now: number): MovedKey {
+  const text = textOf(content)
+  const [ageMs, holdersAtOpen, ages] = writeHistory(history, text === '', now)
+  const [state, types] = text[0] === ENCODED ? text.split(TYPES_MARK) : [text]
+  const reopens = content?.name === 'kept' && content.reopens !== 'no'
+  return [key, ageMs, holdersAtOpen, reopens, state, ages, types ?? null, alarm ?? null]
+}
+
+/** `holders`: the size of the view. `mustOpen`: each state opens without a call. */
+export function readMovedKey(
+  moved: MovedKey,
+  holders: number,
+  mustOpen: boolean,
+  now: number,
+): Parcel & { readonly content: Closed } {
+  const [key, ageMs, holdersAtOpen, reopens, text, ages, types, alarm] = moved
+  const history = readHistory([ageMs, holdersAtOpen, ages], holders, now)
+  if (text === '') return { key, history, content: TOMBSTONE, alarm: undefined }
+  const state = typeof types === 'string' ? text + TYPES_MARK + types : text
+  const content: Closed = { name: 'kept', state, reopens: reopens || mustOpen ? 'yes' : 'no' }
+  return { key, history, content, alarm: typeof alarm === 'number' ? alarm : undefined }
 }

@@ -4,21 +4,19 @@ import type { MemberFilter } from '../../cluster/event-types.ts'
 import { INTERNALS } from '../../cluster/internals.ts'
 import type { Subscribers } from '../../links/types.ts'
 import type { Topics } from '../protocol.ts'
-import { idOf, processOf, View } from './view.ts'
+import { idOf, isSameList, processOf, View } from './view.ts'
 
 const JOIN_RETRY_MS = 1_000
 
 export class ViewWatch {
   view = new View([], [])
-  /** The live members whose subscriptions are unknown. */
-  unreachable: readonly string[] = []
   readonly #cluster: Cluster
   readonly #topics: Topics
   readonly #filter: MemberFilter
-  readonly #onRefreshed: () => void
+  readonly #onRefreshed: (before: View) => void
   #hasStarted = false
 
-  constructor(cluster: Cluster, topics: Topics, filter: MemberFilter, onRefreshed: () => void) {
+  constructor(cluster: Cluster, topics: Topics, filter: MemberFilter, onRefreshed: (before: View) => void) {
     this.#cluster = cluster
     this.#topics = topics
     this.#filter = filter
@@ -41,6 +39,19 @@ export class ViewWatch {
       void this.#refresh()
   }
 
+  /** Links have no event for silence, so it is polled. */
+  checkSilence(): void {
+    const { holders, ready, silent, unreachable } = this.view
+    const ids = [...holders.keys()]
+    if (!isSameList(this.#silentOf(ids, unreachable), silent)) this.#show(ids, ready, unreachable)
+  }
+
+  #silentOf(holders: readonly string[], unreachable: readonly string[]): string[] {
+    const hooks = this.#cluster[INTERNALS].objects
+    const silent = holders.filter((id) => hooks.isSilent(processOf(id)))
+    return [...new Set(silent), ...unreachable.filter((name) => hooks.isSilent({ name }))].sort()
+  }
+
   /** The member logs a refused join by itself, and may be admitted later. */
   async #hasJoined(): Promise<boolean> {
     try {
@@ -60,10 +71,15 @@ export class ViewWatch {
     )
     if (lists === undefined) return
     const [holders, ready] = lists
-    const view = new View(withKnown(holders, this.view.holders.keys()), withKnown(ready, this.view.ready))
-    if (view.digest !== this.view.digest) this.view = view
-    this.unreachable = holders.unreachable
-    this.#onRefreshed()
+    const ids = withKnown(holders, this.view.holders.keys())
+    this.#show(ids, withKnown(ready, this.view.ready), holders.unreachable)
+  }
+
+  #show(holders: readonly string[], ready: readonly string[], unreachable: readonly string[]): void {
+    const before = this.view
+    const view = new View(holders, ready, this.#silentOf(holders, unreachable), unreachable)
+    if (!view.equals(before)) this.view = view
+    this.#onRefreshed(before)
   }
 }
 

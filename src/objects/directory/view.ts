@@ -7,6 +7,7 @@
  */
 import { createHash } from 'node:crypto'
 import type { Subscriber } from '../../links/types.ts'
+import type { Question } from '../protocol.ts'
 
 export function idOf({ name, process }: Subscriber): string {
   return `${process} ${name}`
@@ -53,16 +54,31 @@ export class View {
   /** By ID. */
   readonly holders: ReadonlyMap<string, Subscriber>
   readonly ready: readonly string[]
-  /** The ready holders. While there is none, requests in flight still need objects, so all are candidates. */
+  /** The IDs of the holders, and the names of the unreachable members, that have stopped responding to this process. */
+  readonly silent: readonly string[]
+  /** The live members whose subscriptions are unknown. */
+  readonly unreachable: readonly string[]
+  /** The ready holders. While there is none, requests in flight still need objects, so all are eligible. */
+  readonly eligible: readonly string[]
+  /** The eligible holders that are not silent, unless all of them are. */
   readonly candidates: Candidates
-  /** Equal for equal views. */
+  /** Equal for equal holders and readiness. */
   readonly digest: string
 
-  constructor(holders: Iterable<string>, ready: Iterable<string>) {
+  constructor(
+    holders: Iterable<string>,
+    ready: Iterable<string>,
+    silent: readonly string[] = [],
+    unreachable: readonly string[] = [],
+  ) {
     const ids = [...new Set(holders)].sort()
     this.holders = new Map(ids.map((id) => [id, processOf(id)]))
     this.ready = [...new Set(ready)].filter((id) => this.holders.has(id)).sort()
-    this.candidates = new Candidates(this.hasReady ? this.ready : ids)
+    this.silent = silent.toSorted()
+    this.unreachable = unreachable.toSorted()
+    this.eligible = this.hasReady ? this.ready : ids
+    const heard = this.eligible.filter((id) => this.hears(id))
+    this.candidates = new Candidates(heard.length > 0 ? heard : this.eligible)
     const text = JSON.stringify([ids, this.ready])
     this.digest = createHash('sha256').update(text).digest('base64')
   }
@@ -70,4 +86,38 @@ export class View {
   get hasReady(): boolean {
     return this.ready.length > 0
   }
+
+  hears(id: string): boolean {
+    return this.holders.has(id) && !this.silent.includes(id)
+  }
+
+  equals({ digest, silent, unreachable }: View): boolean {
+    return (
+      digest === this.digest && isSameList(silent, this.silent) && isSameList(unreachable, this.unreachable)
+    )
+  }
+
+  /**
+   * Whether the asker has this view, apart from third processes that are silent for one of the two `parties`.
+   * A process cannot learn the subscriptions of a silent one, so it may list that one differently.
+   */
+  matches({ view, holders, ready, silent = [] }: Question, parties: readonly string[]): boolean {
+    if (view === this.digest) return true
+    if (holders === undefined || ready === undefined || silent.length + this.silent.length === 0) return false
+    const own = [...this.holders.keys()]
+    const counts = (id: string): boolean =>
+      parties.includes(id) || !(isSilentIn(holders, silent, id) || isSilentIn(own, this.silent, id))
+    return (
+      isSameList(holders.filter(counts), own.filter(counts)) &&
+      isSameList(ready.filter(counts), this.ready.filter(counts))
+    )
+  }
+}
+
+function isSilentIn(holders: readonly string[], silent: readonly string[], id: string): boolean {
+  return silent.includes(holders.includes(id) ? id : processOf(id).name)
+}
+
+export function isSameList(a: readonly string[], b: readonly string[]): boolean {
+  return a.length === b.length && a.every((item, i) => item === b[i])
 }

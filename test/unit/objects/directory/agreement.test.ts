@@ -3,12 +3,23 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Agreement } from '../../../../src/objects/directory/agreement.ts'
 import { type Copy, MAX_MISSING_MS } from '../../../../src/objects/directory/conflicts.ts'
+import { NEVER } from '../../../../src/objects/directory/history.ts'
 import { hashOf, View } from '../../../../src/objects/directory/view.ts'
 import type { Answer, ListedCopy, RuleMessage } from '../../../../src/objects/protocol.ts'
 
 const [SELF, B, C] = ['1 a', '2 b', '3 c']
 const viewOf = (...ids: string[]) => new View(ids, ids)
 const KEYS = Array.from({ length: 100 }, (_, i) => `key ${i}`)
+
+const ownCopy = (since: number): Copy => ({
+  holder: SELF,
+  calls: 1,
+  openedAt: since,
+  usedAt: since,
+  savedAt: NEVER,
+  isTombstone: false,
+  isSaving: false,
+})
 
 class Subject {
   readonly own = new Map<string, Copy>()
@@ -19,6 +30,7 @@ class Subject {
   round = 0
   #sent: [string, RuleMessage][] = []
   readonly agreement = new Agreement(SELF, {
+    persistence: 'save',
     send: (to, messages) => {
       if (messages[0].type === 'question') this.round = messages[0].round
       for (const message of messages) this.#sent.push([to, message])
@@ -30,12 +42,14 @@ class Subject {
       this.dropped.push(...keys)
       if (this.closesSlowly) this.isSettled = false
     },
+    onWon: () => undefined,
+    onUnreachable: () => undefined,
     onOverruled: () => undefined,
     onDecided: (owner) => void this.decided.push(owner),
   })
 
   constructor(view: View) {
-    this.agreement.onView(view, true, 0)
+    this.agreement.onView(view, 5_000)
     this.takeSent()
   }
 
@@ -80,18 +94,18 @@ test('owns only the keys that were its own in each view since it has agreed', ()
   const { agreement } = subject
   subject.answer(B)
   const first = subject.ownedKeys
-  agreement.onView(viewOf(SELF, C), true, 0)
+  agreement.onView(viewOf(SELF, C), 0)
   const both = subject.ownedKeys
   assert.deepEqual(
     both,
     first.filter((key) => agreement.view.candidates.ownerOf(hashOf(key)) === SELF),
   )
   assert.ok(both.length > 0 && both.length < first.length)
-  agreement.onView(viewOf(SELF, B), true, 0)
+  agreement.onView(viewOf(SELF, B), 0)
   assert.deepEqual(subject.ownedKeys, both)
-  agreement.onView(new View([SELF, B], [B]), true, 0)
+  agreement.onView(new View([SELF, B], [B]), 0)
   subject.answer(B)
-  agreement.onView(viewOf(SELF, B), true, 0)
+  agreement.onView(viewOf(SELF, B), 0)
   assert.deepEqual(subject.ownedKeys, [])
 })
 
@@ -102,12 +116,12 @@ test('answers once it has the view of the question and is settled, and again aft
   subject.ask(B, 1, large)
   assert.deepEqual(answers(), [])
   subject.isSettled = false
-  subject.agreement.onView(large, true, 0)
+  subject.agreement.onView(large, 0)
   assert.deepEqual(answers(), [])
   subject.isSettled = true
   for (const _ of [1, 2]) subject.agreement.advance(0)
   assert.deepEqual(answers(), [`answer to ${B}`])
-  for (const view of [small, viewOf(SELF, B, C)]) subject.agreement.onView(view, true, 0)
+  for (const view of [small, viewOf(SELF, B, C)]) subject.agreement.onView(view, 0)
   assert.deepEqual(answers(), [`answer to ${B}`])
 })
 
@@ -125,9 +139,9 @@ test('is fenced from its own pause until all have answered again, and forgets it
   subject.ask(B, 7)
   agreement.receive(B, { type: 'invite', round: 7 }, 0)
   agreement.onPause(0)
-  assert.deepEqual([agreement.isFenced, agreement.invitationOf(B), subject.ownedKeys], [true, undefined, []])
+  assert.deepEqual([agreement.hasPaused, agreement.invitationOf(B), subject.ownedKeys], [true, undefined, []])
   subject.answer(B)
-  assert.equal(agreement.isFenced, false)
+  assert.equal(agreement.hasPaused, false)
 })
 
 test('stays fenced while a holder that it does not list has asked, for at most 10 s', () => {
@@ -136,15 +150,15 @@ test('stays fenced while a holder that it does not list has asked, for at most 1
     subject.answer(B)
     subject.agreement.onPause(0)
     subject.ask(C, 1, viewOf(SELF, C))
-    subject.agreement.onView(viewOf(SELF), true, 0)
+    subject.agreement.onView(viewOf(SELF), 0)
     subject.agreement.onTick(9_999)
-    assert.deepEqual([subject.agreement.isFenced, subject.agreement.awaited], [true, [C]])
+    assert.deepEqual([subject.agreement.hasPaused, subject.agreement.awaited], [true, [C]])
     return subject
   })
-  listing.agreement.onView(viewOf(SELF, C), true, 9_999)
+  listing.agreement.onView(viewOf(SELF, C), 9_999)
   listing.answer(C)
   waiting.agreement.onTick(10_000)
-  assert.deepEqual([listing.agreement.isFenced, waiting.agreement.isFenced], [false, false])
+  assert.deepEqual([listing.agreement.hasPaused, waiting.agreement.hasPaused], [false, false])
 })
 
 test('takes an invitation or a drop only for the question that it has last answered', () => {
@@ -179,17 +193,17 @@ test('confirms a drop when its duplicates have closed', () => {
 test('invites the winners only after all losers have closed', () => {
   const subject = new Subject(viewOf(SELF, B, C))
   const { agreement } = subject
-  subject.own.set('lost', { holder: SELF, since: 0, side: 3, isTrace: false })
-  subject.own.set('won', { holder: SELF, since: 9_900, side: 3, isTrace: false })
+  subject.own.set('lost', ownCopy(9_950))
+  subject.own.set('won', ownCopy(0))
   agreement.receive(B, { type: 'dropped', round: subject.round }, 0)
   assert.deepEqual(agreement.awaited, [B, C])
   subject.answer(B, [
-    ['lost', 100, 2, false],
-    ['of others', 100, 2, false],
+    ['lost', 100, 0, false],
+    ['of others', 9_500, 0, false],
   ])
   subject.answer(C, [
-    ['won', 9_000, 3, false],
-    ['of others', 9_000, 3, false],
+    ['won', 9_000, 0, false],
+    ['of others', 9_000, 0, false],
   ])
   assert.deepEqual([subject.dropped, subject.takeSent()], [['lost'], [`drop to ${C}`]])
   assert.deepEqual(
@@ -202,16 +216,34 @@ test('invites the winners only after all losers have closed', () => {
   assert.deepEqual(subject.takeSent(), [`invite to ${B}`, `invite to ${C}`])
 })
 
-test('needs a holder that has agreed before while a member is unreachable, and asks for one at each tick', () => {
-  const subject = new Subject(viewOf())
-  subject.agreement.onView(viewOf(SELF, B), false, 0)
-  subject.answer(B, [], { isEstablished: false })
-  assert.equal(subject.agreement.isAgreed, false)
-  subject.agreement.onTick(0)
+test('waits for an unreachable member until a holder that has agreed before answers, or for 10 s', () => {
+  const [vouched, alone] = [true, false].map((isEstablished) => {
+    const subject = new Subject(viewOf())
+    subject.agreement.onView(new View([SELF, B], [SELF, B], [], ['x']), 9_000)
+    subject.answer(B, [], { isEstablished })
+    return subject.agreement
+  })
+  assert.deepEqual([vouched.isAgreed, alone.isAgreed], [true, false])
+  alone.onTick(19_000)
+  assert.equal(alone.isAgreed, true)
+})
+
+test('agrees without a silent holder, opens none of its keys, and asks again at its answer', () => {
+  const subject = new Subject(viewOf(SELF, B, C))
+  const { agreement } = subject
+  for (const from of [B, C]) subject.ask(from, 1)
+  for (const from of [B, C]) subject.answer(from)
+  const own = subject.ownedKeys
+  agreement.onView(new View([SELF, B, C], [SELF, B, C], [C]), 0)
   subject.answer(B)
-  assert.equal(subject.agreement.isAgreed, true)
-  subject.agreement.onView(viewOf(SELF), false, 0)
-  assert.equal(subject.agreement.isAgreed, true)
+  assert.deepEqual([agreement.isAgreed, agreement.awaited, subject.ownedKeys], [true, [C], own])
+  agreement.onView(viewOf(SELF, B, C), 10_000)
+  subject.answer(B)
+  agreement.onTick(20_000)
+  assert.deepEqual([agreement.isAgreed, agreement.awaited], [true, [C]])
+  subject.takeSent()
+  subject.answer(C)
+  assert.deepEqual(subject.takeSent(), [`question to ${B}`, `question to ${C}`])
 })
 
 test('remembers a missing holder until it has returned, or for a day from its failure', () => {
@@ -228,7 +260,7 @@ test('remembers a missing holder until it has returned, or for a day from its fa
     [C, 0],
     ['4 d', 4_000],
   ])
-  agreement.onView(viewOf(SELF, C), true, 0)
+  agreement.onView(viewOf(SELF, C), 0)
   assert.equal(agreement.missing.has(C), true)
   subject.answer(C)
   subject.decided.length = 0
@@ -244,7 +276,7 @@ test('chooses between the copies of two other holders, whichever answers first',
     [C, B],
   ]) {
     const subject = new Subject(viewOf(SELF, B, C))
-    for (const from of order) subject.answer(from, [['key', from === B ? 100 : 9_000, 3, false]])
+    for (const from of order) subject.answer(from, [['key', from === B ? 9_000 : 100, 0, false]])
     subject.agreement.onTick(0)
     assert.deepEqual([subject.agreement.holderOf('key'), subject.takeSent()], [B, [`drop to ${C}`]])
   }
@@ -253,14 +285,14 @@ test('chooses between the copies of two other holders, whichever answers first',
 test('agrees only when its own duplicates have closed, and then starts no round without a cause', () => {
   const subject = new Subject(viewOf(SELF, B))
   const { agreement } = subject
-  subject.own.set('key', { holder: SELF, since: 0, side: 2, isTrace: false })
+  subject.own.set('key', ownCopy(9_950))
   subject.closesSlowly = true
   agreement.onTick(0)
   subject.answer(B, [['key', 100, 2, false]])
   assert.deepEqual([agreement.isAgreed, subject.decided], [false, []])
   subject.isSettled = true
   agreement.advance(0)
-  agreement.onView(agreement.view, true, 0)
+  agreement.onView(agreement.view, 0)
   agreement.onTick(0)
   assert.deepEqual([subject.takeSent(), subject.decided], [[`invite to ${B}`], [SELF]])
 })

@@ -1,27 +1,41 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Copy, resolveConflict } from '../../../../src/objects/directory/conflicts.ts'
+import { NEVER } from '../../../../src/objects/directory/history.ts'
 
-const HOLDERS = 4
-const live = (since: number, side: number): Copy => ({ holder: `${since}`, since, side, isTrace: false })
-const trace = (since: number, side: number): Copy => ({ ...live(since, side), isTrace: true })
+const NOW = 1_000_000
+const [OLD, OLDER, YOUNG] = [NOW - 60_000, NOW - 500_000, NOW - 59_999]
 
-const CASES: [name: string, winner: Copy, others: Copy[], overrulesTrace?: boolean][] = [
-  ['the newer copy, also of half the holders', live(2, 2), [live(1, 4)]],
-  ['the older copy against that of a minority', live(1, 3), [live(2, 1)]],
-  ['the oldest among minorities', live(1, 1), [live(2, 1), live(3, 1)]],
-  ['the newest that no minority has opened', live(2, 2), [live(1, 4), live(3, 1)]],
-  ['the trace of a newer copy', trace(2, 3), [live(1, 4)]],
-  ['a copy that was opened after a trace, even by a minority', live(2, 1), [trace(1, 3)]],
-  ['the older copy against the trace of a minority, with a report', live(1, 4), [trace(2, 1)], true],
-  ['the newest of traces alone', trace(2, 1), [trace(1, 3)]],
+function live(openedAt: number, calls: number, more: Partial<Copy> = {}): Copy {
+  const history = { openedAt, calls, usedAt: openedAt, savedAt: NEVER }
+  return { holder: `${openedAt}`, isTombstone: false, isSaving: false, ...history, ...more }
+}
+
+const saved = (at: number) => ({ usedAt: at, savedAt: at, isTombstone: true })
+
+const CASES: [name: string, winner: Copy, ...others: Copy[]][] = [
+  ['a save against an older copy with more calls', live(YOUNG, 1, saved(YOUNG)), live(OLDER, 99)],
+  [
+    'an older copy that had a call after the save',
+    live(OLDER, 1, { usedAt: NOW }),
+    live(YOUNG, 9, saved(YOUNG)),
+  ],
+  ['the later of two saves', live(YOUNG, 1, saved(NOW)), live(OLDER, 9, saved(NOW - 1))],
+  ['an older copy against a young one with more calls', live(OLDER, 1), live(YOUNG, 99)],
+  ['a young copy against an older one without a call', live(YOUNG, 1), live(OLDER, 0)],
+  ['the newer copy with more calls, once it is a minute old', live(OLD, 2), live(OLDER, 1)],
+  ['the older copy with as many calls', live(OLDER, 2), live(OLD, 2)],
+  ['the most calls among three', live(OLD - 1, 5), live(OLDER, 1), live(OLD, 3)],
+  ['a copy that has opened after a tombstone had its last call', live(YOUNG, 1), live(OLDER, 99, saved(OLD))],
+  [
+    'a tombstone that has forgotten the state of a young copy',
+    live(OLDER, 2, { usedAt: NOW, isTombstone: true }),
+    live(YOUNG, 9),
+  ],
 ]
 
-for (const [name, winner, others, overrulesTrace = false] of CASES)
+for (const [name, winner, ...others] of CASES)
   test(`chooses ${name}`, () => {
-    for (const copies of [
-      [winner, ...others],
-      [...others, winner],
-    ])
-      assert.deepEqual(resolveConflict(copies, HOLDERS), { winner, overrulesTrace })
+    assert.equal(resolveConflict([winner, ...others], NOW), winner)
+    assert.equal(resolveConflict([...others.toReversed(), winner], NOW), winner)
   })
