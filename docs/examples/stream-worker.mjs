@@ -2,6 +2,9 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Cluster, handleSignals } from 'folkmoot'
 
+/** A long answer comes in larger parts, so that it ends within the 20 s that the gateway leaves a job. */
+const MAX_PARTS = 100
+
 const { NAME, HOST, CLUSTER_PORT, SEEDS, WORD_MS = '150' } = process.env
 
 const cluster = await Cluster.create({
@@ -19,10 +22,12 @@ const cluster = await Cluster.create({
  */
 async function* answer(prompt, signal) {
   const text = `You asked: ${prompt}\nThis answer comes from the first worker that had a free place. Close the tab, and the worker stops writing. Restart the worker, and it finishes the answer first.`
+  const words = text.split(/(?= )/)
+  const wordsPerPart = Math.ceil(words.length / MAX_PARTS)
   let outcome = 'stopped'
   try {
-    for (const word of text.split(/(?= )/)) {
-      yield word
+    while (words.length > 0) {
+      yield words.splice(0, wordsPerPart).join('')
       await sleep(Number(WORD_MS), undefined, { signal })
     }
     outcome = 'finished'

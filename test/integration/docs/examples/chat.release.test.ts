@@ -25,6 +25,11 @@ async function watch(page: Page, selector: string): Promise<() => Promise<string
   return async () => [...new Set((await texts.jsonValue()) as string[])]
 }
 
+async function send(page: Page, text: string): Promise<void> {
+  await page.getByLabel('Message', { exact: true }).fill(text)
+  await page.getByRole('button', { name: 'Send' }).click()
+}
+
 test('hides a rolling deployment and a reload from its users', {
   skip: skip || withoutBrowser,
 }, async (t) => {
@@ -121,5 +126,48 @@ test('hides a rolling deployment and a reload from its users', {
     await phone.getByText('messages may be missing').waitFor()
     await entry.waitFor({ state: 'detached' })
     await phone.getByRole('status').getByText('Connected to').waitFor()
+  })
+})
+
+test('tells people apart, and keeps a message until it is confirmed', {
+  skip: skip || withoutBrowser,
+}, async (t) => {
+  const room = await ChatRoom.start(t, 0)
+  const [reader, first] = [await open(t, room.url), await open(t, `${room.url}/?user=민수`)]
+  await reader.locator('#count', { hasText: '2' }).waitFor()
+
+  await t.test('shows a third reader two authors of one name', async (t) => {
+    await send(first, 'first')
+    await reader.getByText('first').waitFor()
+    await send(await open(t, `${room.url}/?user=민수`), 'second')
+    await reader.getByText('second', { exact: true }).waitFor()
+    const tags = await textsOf(reader, '.message .tag')
+    assert.equal(new Set(tags.filter((tag) => /^#\w+$/.test(tag))).size, 2, `${tags}`)
+  })
+
+  await t.test('takes a copied tab for another person', async () => {
+    // Like the browser's command, this copies the session storage.
+    const [copy] = await Promise.all([
+      first.waitForEvent('popup'),
+      first.evaluate('void open(location.href)'),
+    ])
+    await send(copy, 'from the copy')
+    const message = first.locator('.message', { hasText: 'from the copy' })
+    assert.equal(await message.getAttribute('class'), 'message')
+  })
+
+  await t.test('keeps a message that the server has not confirmed', async () => {
+    const field = first.getByLabel('Message', { exact: true })
+    const resumes = await Promise.all(room.instances.map((instance) => instance.pause()))
+    try {
+      await send(first, 'unconfirmed')
+      assert.equal(await field.inputValue(), 'unconfirmed')
+      await first.getByText('The server has not confirmed your message').waitFor()
+      assert.equal(await field.inputValue(), 'unconfirmed')
+    } finally {
+      for (const resume of resumes) resume()
+    }
+    await send(first, 'confirmed')
+    await eventually('an empty field', async () => (await field.inputValue()) === '')
   })
 })

@@ -57,15 +57,11 @@ test('fails no job in a rolling restart of gateways and workers', { skip }, asyn
 })
 
 test('streams to a browser', { skip: skip || withoutBrowser }, async (t) => {
-  const [gateway, worker] = await startInstances(t, 'stream', {
-    programs: [GATEWAY, WORKER],
-    env: { WORD_MS: '50' },
-  })
+  const env = { WORD_MS: '50' }
+  const [gateway, worker] = await startInstances(t, 'stream', { programs: [GATEWAY, WORKER], env })
   const shows = (page: Page, hasText: string) =>
     page.locator('article:first-child output', { hasText }).waitFor()
   const logs = (text: string) => eventually(text, () => worker.output.includes(text))
-  /** The answer repeats the prompt, so a long one keeps a worker busy for minutes. */
-  const long = (word: string) => word + ' a'.repeat(3_000)
   async function ask(page: Page, prompt: string, status: string): Promise<void> {
     await page.getByLabel('Question').fill(prompt)
     await page.getByRole('button', { name: 'Ask' }).click()
@@ -87,6 +83,15 @@ test('streams to a browser', { skip: skip || withoutBrowser }, async (t) => {
     assert.equal(response.status, 413)
   })
 
+  await t.test('answers the longest prompt of short words in time', async () => {
+    const prompt = `a${' a'.repeat(3_999)}`
+    const body = await http('POST', `${gateway.url}/answer`, prompt)
+    const parts = [...body.matchAll(/^event: part\ndata: (.*)$/gm)].map(([, data]) => JSON.parse(data))
+    assertAnswer(parts.join(''), prompt)
+    // The gateway leaves a job 20 s, and the worker writes a part every 150 ms by default.
+    assert.ok(parts.length * 150 < 20_000, `${parts.length} parts`)
+  })
+
   await t.test("names the status of a proxy's refusal", async () => {
     await page.route('**/answer', (route) => route.fulfill({ status: 502 }), { times: 1 })
     await ask(page, 'refused', 'HTTP 502')
@@ -97,10 +102,15 @@ test('streams to a browser', { skip: skip || withoutBrowser }, async (t) => {
     assert.doesNotMatch(body, /^event:failed/m)
   })
 
+  // From here on, an answer keeps its worker busy.
+  env.WORD_MS = '600000'
+  await worker.stop()
+  await worker.start()
+
   await t.test('closing the tab stops its jobs, and a waiting job takes the place', async (t) => {
     const tab = await open(t, gateway.url)
-    for (const word of ['one', 'two']) await ask(tab, long(word), 'is writing')
-    await ask(page, long('three'), 'Waiting')
+    for (const word of ['one', 'two']) await ask(tab, word, 'is writing')
+    await ask(page, 'three', 'Waiting')
     await tab.close()
     for (const word of ['one', 'two']) await logs(`has stopped "${word}`)
     await shows(page, 'is writing')
@@ -110,10 +120,17 @@ test('streams to a browser', { skip: skip || withoutBrowser }, async (t) => {
   })
 
   await t.test("reports a worker's crash, and the next job waits for a new worker", async () => {
-    await ask(page, long('four'), 'is writing')
+    await ask(page, 'four', 'is writing')
     await worker.kill()
     await shows(page, 'Incomplete: the request failed (broken)')
+    const mark = page.locator('article:first-child > :last-child')
+    assert.equal(await mark.textContent(), 'Incomplete: the request failed (broken)')
+    const colors = await page.evaluate<string[]>(
+      `[...document.querySelectorAll('article')].map((card) => getComputedStyle(card).borderColor)`,
+    )
+    assert.notEqual(colors[0], colors.at(-1), 'it looks like a finished answer')
     await ask(page, 'five', 'Waiting')
+    env.WORD_MS = '50'
     await worker.start()
     await shows(page, 'Finished')
   })
