@@ -1,14 +1,14 @@
 /**
  * Runs an example as several processes, and restarts any that exits, as a process manager would.
  *
- *     node run.mjs chat|cache|rooms|job|stream
+ *     node run.mjs chat|cache|rooms|auction|job|stream
  */
 import { spawn } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { createBalancer } from './balancer.mjs'
 
-const EXAMPLES = ['chat', 'cache', 'rooms', 'job', 'stream']
+const EXAMPLES = ['chat', 'cache', 'rooms', 'auction', 'job', 'stream']
 const example = process.argv[2]
 if (!EXAMPLES.includes(example)) {
   console.error(`Usage: node run.mjs ${EXAMPLES.join('|')}`)
@@ -76,7 +76,7 @@ async function announce(url) {
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGBREAK']) process.on(signal, () => stop(0))
 numbers.forEach(start)
 // Browsers need one address, so that they can move between the instances.
-if (example === 'chat' || example === 'stream') {
+if (['chat', 'auction', 'stream'].includes(example)) {
   balancer.listen(3000, HOST, () => announce(`http://${HOST}:3000`))
   balancer.on('error', (error) => {
     console.error(error.message)
