@@ -130,3 +130,14 @@ export function overloadsOf(node: ts.Declaration): ts.Declaration[] {
   )
   return all[0]?.getText().includes('StreamOption') ? all : []
 }
+
+/** The further overloads of a function that each have a doc comment, such as the forms of `objects()`. */
+export function laterSignaturesOf(node: ts.Declaration): ts.Declaration[] {
+  if (!ts.isFunctionDeclaration(node)) return []
+  return node
+    .getSourceFile()
+    .statements.filter(ts.isFunctionDeclaration)
+    .filter(
+      (one) => one !== node && !one.body && nameOf(one) === nameOf(node) && paragraphsOf(one).length > 0,
+    )
+}

@@ -17,6 +17,7 @@ import {
   isError,
   isInternal,
   isType,
+  laterSignaturesOf,
   membersOf,
   type Named,
   nameOf,
@@ -50,6 +51,8 @@ const FIRST_TYPES = ['Leading', 'Term']
 const OPTIONS_PAGE = '../reference/options.md'
 const INTRODUCTIONS: Readonly<Record<string, string>> = {
   types: `The options of a method are described [with that method](cluster.md), and those of \`Cluster.create()\` in [Options](${OPTIONS_PAGE}).`,
+  objects:
+    'In the stubs of `Objects`, `Arguments` stands for the parameters of a method after its object, `Result` for its awaited result, and `Part` for the items of the async iterable that it returns.',
   typed:
     'In the methods of `Typed`, `Input` stands for the type that the matching schema accepts, and `Output` for the type that it returns.',
 }
@@ -183,7 +186,7 @@ function bodyOf(node: ts.Declaration, owner: Named): string[] {
   const type = optionsTypeOf(node)
   const place = type && places.get(type)
   const options = type && place?.call === node && place.owner === owner ? membersOf(type) : []
-  const overloads = overloadsOf(node).slice(0, -1)
+  const overloads = [...overloadsOf(node).slice(0, -1), ...laterSignaturesOf(node)]
   const optionsText = (of: Named) =>
     options.length === 0
       ? [`Options: see ${linkTo(of)}.`]
@@ -241,7 +244,9 @@ function sectionOf(node: Named, level: string): string[] {
   if (!hasMembers(node) && !namesInterface(node)) return [heading, ...bodyOf(node, node)]
   const members = membersOf(node)
   const hasOwnEntry = (member: ts.Declaration) =>
-    !isError(node) && !baseOf(member, node) && (ts.isClassDeclaration(node) || ts.isFunctionLike(member))
+    !isError(node) &&
+    !baseOf(member, node) &&
+    (ts.isClassDeclaration(node) || (ts.isFunctionLike(member) && !nameOf(node).endsWith('Options')))
   const fields = members.filter((member) => !hasOwnEntry(member))
   return [
     heading,

@@ -24,12 +24,16 @@ const STAND_INS: Readonly<Record<string, (typeArguments: string[]) => string>> =
   Topic: ([schemas]) => `keyof ${schemas}['topics']`,
   SchemaInput: () => 'Input',
   SchemaOutput: () => 'Output',
+  ArgumentsOf: () => 'Arguments',
+  Single: () => 'Result',
+  ResultOf: () => 'Result',
+  PartOf: () => 'Part',
   Sent: ([value, options]) => `value: ${value},\n    options?: ${options},`,
   Answer: ([value]) => `${value} | undefined | Promise<${value} | undefined>`,
 }
 
 /** The printed names that the language, other packages or the introduction of a page define. */
-export const foreignNames = new Set(['Symbol', 'Partial', 'Input', 'Output'])
+export const foreignNames = new Set(['Symbol', 'Partial', 'Input', 'Output', 'Arguments', 'Result', 'Part'])
 
 /** The text that replaces each type parameter. */
 type Bindings = ReadonlyMap<string, string>
