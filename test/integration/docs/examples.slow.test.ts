@@ -23,6 +23,9 @@ const fragments = blocks.filter(({ info }) => info.endsWith(' fragment') || info
 const KNOWN =
   /^(js|ts|js fragment|js bundle|js recipe|ts recipe|ts fragment|ts signature|sh|sh agent|text|json|yaml|ini|sql|promql|dockerfile)$/
 
+/** A program that is the only holder of its objects ends with this warning, as the page of objects says. */
+const LAST_HOLDER = /^.*FolkmootWarning: .* kept state\(s\) end with this process.*\n\(Use `node .*\n/m
+
 async function run({ code, info, output, page, line }: Block): Promise<void> {
   const folder = programFolder()
   const program =
@@ -59,7 +62,7 @@ async function run({ code, info, output, page, line }: Block): Promise<void> {
   endGroup()
   // Windows cannot send SIGINT to a child, and terminates it instead.
   assert.equal(status, isInterrupted && IS_WINDOWS ? null : 0, `${page}:${line}\n${printed}`)
-  if (wanted !== undefined) assert.match(printed, wanted, `${page}:${line}`)
+  if (wanted !== undefined) assert.match(printed.replace(LAST_HOLDER, ''), wanted, `${page}:${line}`)
 }
 
 describe('programs', { concurrency: 2 }, () => {
