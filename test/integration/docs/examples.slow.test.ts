@@ -24,7 +24,7 @@ const KNOWN =
   /^(js|ts|js fragment|js bundle|js recipe|ts recipe|ts fragment|ts signature|sh|sh agent|text|json|yaml|ini|sql|promql|dockerfile)$/
 
 /** A program that is the only holder of its objects ends with this warning, as the page of objects says. */
-const LAST_HOLDER = /^.*FolkmootWarning: .* kept state\(s\) end with this process.*\n\(Use `node .*\n/m
+const LAST_HOLDER = /^.*FolkmootWarning: .* kept state\(s\) end with this process.*\n+\(Use `node .*\n/m
 
 async function run({ code, info, output, page, line }: Block): Promise<void> {
   const folder = programFolder()
