@@ -1,127 +1,156 @@
 /**
- * Delivers control messages to the other holders: once, in order, and in parts if they are large.
+ * Carries the control messages of all kinds of this process. Each start and each drain makes every kind write
+ * to every holder, so the small parts that one turn has for one process travel in one request, a bundle.
  *
- * A broken link says nothing about a request, so each part is repeated until its receiver has responded,
- * has left the view, or is silent. The receiver recognizes a repeated part by its number.
+ * A bundle is only a way to send. Each kind numbers, repeats and orders its own parts (`kind-channel.ts`), and
+ * no request waits for another, so a kind that has stopped holds up no other. A holder of 2.0.0 does not
+ * subscribe to bundles, and gets each part on the topic of its kind.
  */
-import type { ObjectHooks } from '../../cluster/object-hooks.ts'
-import type { Message } from '../../links/types.ts'
-import { backoffDelay } from '../../util/backoff.ts'
-import { BoundedMap } from '../../util/bounded-map.ts'
-import { type Control, parseControl, RETRY_MS } from '../protocol.ts'
-import { MAX_STATE_BYTES } from '../states.ts'
+import type { Clock } from '../../cluster/object-hooks.ts'
+import { RequestFailed } from '../../errors/links.ts'
+import type { Message, Reply, ReplyStream, Subscriber, Subscription } from '../../links/types.ts'
+import { BoundedSet } from '../../util/bounded-map.ts'
+import { BUNDLES_TOPIC, type BundledMessage, parseBundle } from '../protocol.ts'
 import { idOf, processOf } from './view.ts'
 
-const PART_BYTES = 2 ** 20
-/** JSON can take six bytes for a character of a state. A longer message is malformed. */
-const MAX_PARTS = (7 * MAX_STATE_BYTES) / PART_BYTES
-/** The oldest is forgotten. */
-const MAX_SENDERS = 4_096
+/** A larger message gains nothing from a bundle. */
+const MAX_BUNDLED_BYTES = 2 ** 14
+/** A bundle is read in one turn of the event loop. Further messages begin the next one. */
+const MAX_MESSAGES_PER_BUNDLE = 64
+/** The oldest is forgotten, and gets one more bundle that fails. */
+const MAX_HOLDERS_WITHOUT_BUNDLES = 4_096
 
-/** `unknown`: the receiver has left the view or is silent, and may have taken the message or not. */
-export type Outcome = 'taken' | 'refused' | 'unknown'
-
-export interface ChannelPorts {
-  isHolder(id: string): boolean
-  isSilent(id: string): boolean
-  /** Returns false to refuse the message. */
-  receive(from: string, message: Control): boolean
+/** A control message, or a piece of a large one. */
+export interface Part {
+  /** It rises with each part of a kind. */
+  readonly number: number
+  readonly index: number
+  readonly count: number
+  readonly bytes: Uint8Array
 }
 
-interface Queued {
-  readonly messages: readonly Control[]
-  readonly onDone: ((outcome: Outcome) => void) | undefined
+/** Returns whether the part is taken. */
+export type PartHandler = (from: string, part: Part) => boolean
+
+type Received = Pick<Message, 'source' | 'process' | 'headers' | 'payload'>
+type Subscribed = Pick<Subscription, 'ready' | 'close'>
+
+/** What it needs of `ObjectHooks`. */
+export interface ChannelHooks {
+  readonly clock: Pick<Clock, 'defer'>
+  subscribe(topic: string, handler: (message: Received) => boolean | (boolean | null)[]): Subscribed
+  request(
+    to: Subscriber,
+    topic: string,
+    payload: Uint8Array,
+    options: { headers: Record<string, string> },
+  ): Promise<Pick<Reply, 'text'> | ReplyStream>
 }
 
-interface Sender {
-  lastNumber: number
-  wasTaken: boolean
-  parts: Uint8Array[]
+interface Waiting {
+  readonly topic: string
+  readonly part: Part
+  resolve(isTaken: boolean): void
+  reject(error: unknown): void
 }
 
 export class Channel {
-  readonly #hooks: ObjectHooks
-  readonly #topic: string
-  readonly #self: string
-  readonly #ports: ChannelPorts
-  /** By receiver and type. A message replaces a waiting one of its type, which bounds each queue. */
-  readonly #queues = new Map<string, Map<string, Queued>>()
-  readonly #senders = new BoundedMap<string, Sender>(MAX_SENDERS)
-  #lastNumber = 0
+  readonly self: string
+  readonly #hooks: ChannelHooks
+  /** By the control topic of their kind. */
+  readonly #handlers = new Map<string, PartHandler>()
+  /** By receiver. A kind sends one part at a time, which bounds each list. */
+  readonly #waiting = new Map<string, Waiting[]>()
+  readonly #withoutBundles = new BoundedSet<string>(MAX_HOLDERS_WITHOUT_BUNDLES)
 
-  constructor(hooks: ObjectHooks, topic: string, self: string, ports: ChannelPorts) {
+  constructor(hooks: ChannelHooks, self: string) {
+    this.self = self
     this.#hooks = hooks
-    this.#topic = topic
-    this.#self = self
-    this.#ports = ports
+    // It comes before the subscription of any kind, and lasts until the shutdown.
+    hooks.subscribe(BUNDLES_TOPIC, (message) => this.#onBundle(message))
   }
 
-  /** The messages have one type. Those with `onDone` must not be replaced. */
-  send(to: string, messages: readonly Control[], onDone?: Queued['onDone']): void {
-    const running = this.#queues.get(to)
-    const queue = running ?? new Map<string, Queued>()
-    queue.delete(messages[0].type)
-    queue.set(messages[0].type, { messages, onDone })
-    if (running !== undefined) return
-    this.#queues.set(to, queue)
-    void this.#run(to, queue)
-  }
-
-  /** The handler of the topic. */
-  readonly onPart = ({ source, process, headers, payload }: Message): boolean => {
-    // A member that has restarted also gets the requests for its former process.
-    if (headers.to !== this.#self) return false
-    const from = idOf({ name: source, process })
-    const [number, part, parts] = [Number(headers.number), Number(headers.part), Number(headers.parts)]
-    const sender = this.#senders.get(from) ?? { lastNumber: 0, wasTaken: false, parts: [] }
-    if (!(number > sender.lastNumber)) return sender.wasTaken
-    this.#senders.set(from, sender)
-    sender.lastNumber = number
-    if (part === 0) sender.parts = []
-    sender.wasTaken = part === sender.parts.length && part < parts && parts <= MAX_PARTS
-    if (sender.wasTaken) sender.parts.push(payload)
-    if (!sender.wasTaken || part < parts - 1) return sender.wasTaken
-    const message = parseControl(Buffer.concat(sender.parts.splice(0)).toString())
-    sender.wasTaken = message !== undefined && this.#ports.receive(from, message)
-    return sender.wasTaken
-  }
-
-  async #run(to: string, queue: Map<string, Queued>): Promise<void> {
-    for (const [type, { messages, onDone }] of queue) {
-      queue.delete(type)
-      let outcome: Outcome = 'taken'
-      for (const message of messages) if (outcome === 'taken') outcome = await this.#deliver(to, message)
-      onDone?.(outcome)
+  /** Makes this process a holder in the view of others. */
+  subscribe(topic: string, handler: PartHandler): Subscribed {
+    const { ready, close } = this.#hooks.subscribe(topic, (message) => this.#onPart(message, handler))
+    this.#handlers.set(topic, handler)
+    return {
+      ready,
+      close: () => {
+        this.#handlers.delete(topic)
+        close()
+      },
     }
-    this.#queues.delete(to)
   }
 
-  async #deliver(to: string, message: Control): Promise<Outcome> {
-    const bytes = Buffer.from(JSON.stringify(message))
-    const parts = Math.ceil(bytes.length / PART_BYTES)
-    for (let part = 0; part < parts; part++) {
-      const headers = { to, number: String(++this.#lastNumber), part: String(part), parts: String(parts) }
-      const outcome = await this.#repeat(
-        to,
-        bytes.subarray(part * PART_BYTES, (part + 1) * PART_BYTES),
-        headers,
-      )
-      if (outcome !== 'taken') return outcome
+  /** Makes one attempt. Resolves with whether the part was taken, and rejects if that is unknown. */
+  send(to: string, topic: string, part: Part): Promise<boolean> {
+    const isSmall = part.count === 1 && part.bytes.length <= MAX_BUNDLED_BYTES
+    if (!isSmall || this.#withoutBundles.has(to)) return this.#sendAlone(to, topic, part)
+    if (this.#waiting.size === 0) this.#hooks.clock.defer(() => this.#flush())
+    const list = this.#waiting.get(to) ?? []
+    this.#waiting.set(to, list)
+    return new Promise((resolve, reject) => list.push({ topic, part, resolve, reject }))
+  }
+
+  #flush(): void {
+    for (const [to, list] of this.#waiting) {
+      if (list.length === 1) this.#sendEach(to, list)
+      else while (list.length > 0) void this.#sendBundle(to, list.splice(0, MAX_MESSAGES_PER_BUNDLE))
     }
-    return 'taken'
+    this.#waiting.clear()
   }
 
-  async #repeat(to: string, part: Uint8Array, headers: Record<string, string>): Promise<Outcome> {
-    for (let failures = 0; this.#ports.isHolder(to); failures++) {
-      try {
-        const reply = await this.#hooks.request(processOf(to), this.#topic, part, { headers })
-        return 'text' in reply && reply.text() === 'true' ? 'taken' : 'refused'
-      } catch {
-        if (this.#ports.isSilent(to)) break
-        // At the shutdown, the pause ends early and the view has no holders.
-        await this.#hooks.sleep(backoffDelay(failures, RETRY_MS.min, RETRY_MS.max)).catch(() => undefined)
+  async #sendBundle(to: string, list: readonly Waiting[]): Promise<void> {
+    const bundle = list.map(({ topic, part }): BundledMessage => [topic, part.number, textOf(part.bytes)])
+    const payload = Buffer.from(JSON.stringify(bundle))
+    try {
+      const reply = await this.#hooks.request(processOf(to), BUNDLES_TOPIC, payload, { headers: { to } })
+      const results: unknown[] = 'text' in reply ? JSON.parse(reply.text()) : []
+      for (const [i, { resolve, reject }] of list.entries()) {
+        if (typeof results[i] === 'boolean') resolve(results[i])
+        else reject(new Error('the receiver no longer holds the kind'))
       }
+    } catch (error) {
+      if (error instanceof RequestFailed && error.reason === 'no-subscriber') {
+        this.#withoutBundles.add(to)
+        this.#sendEach(to, list)
+      } else for (const { reject } of list) reject(error)
     }
-    return 'unknown'
   }
+
+  #sendEach(to: string, list: readonly Waiting[]): void {
+    for (const { topic, part, resolve, reject } of list)
+      this.#sendAlone(to, topic, part).then(resolve, reject)
+  }
+
+  async #sendAlone(to: string, topic: string, { number, index, count, bytes }: Part): Promise<boolean> {
+    const headers = { to, number: String(number), part: String(index), parts: String(count) }
+    const reply = await this.#hooks.request(processOf(to), topic, bytes, { headers })
+    return 'text' in reply && reply.text() === 'true'
+  }
+
+  #onPart(message: Received, handler: PartHandler): boolean {
+    const { headers, payload: bytes } = message
+    const [number, index, count] = [Number(headers.number), Number(headers.part), Number(headers.parts)]
+    return this.#deliver(message, handler, { number, index, count, bytes })
+  }
+
+  /** Null stands for a kind that this process does not hold. */
+  #onBundle(message: Received): (boolean | null)[] {
+    return parseBundle(textOf(message.payload)).map(([topic, number, text]) => {
+      const handler = this.#handlers.get(topic)
+      if (handler === undefined) return null
+      return this.#deliver(message, handler, { number, index: 0, count: 1, bytes: Buffer.from(text) })
+    })
+  }
+
+  #deliver({ source, process, headers }: Received, handler: PartHandler, part: Part): boolean {
+    // A member that has restarted also gets the requests for its former process.
+    return headers.to === this.self && handler(idOf({ name: source, process }), part)
+  }
+}
+
+function textOf(bytes: Uint8Array): string {
+  return Buffer.from(bytes).toString()
 }

@@ -8,8 +8,8 @@ import type { MovedKey } from '../protocol.ts'
 import { type Closed, TOMBSTONE } from '../slot.ts'
 import { ENCODED } from '../states.ts'
 import type { Agreement } from './agreement.ts'
-import type { Channel, Outcome } from './channel.ts'
 import { type History, readHistory, writeHistory } from './history.ts'
+import type { KindChannel, Outcome } from './kind-channel.ts'
 
 /** A batch ends with the key that exceeds this. */
 const MAX_BATCH_BYTES = 2 ** 19
@@ -39,12 +39,12 @@ export class HandOver<Item extends Parcel & { readonly owner: string | undefined
   /** The keys that wait for a batch, or for its outcome. */
   size = 0
   readonly #agreement: Agreement
-  readonly #channel: Pick<Channel, 'send'>
+  readonly #channel: Pick<KindChannel, 'send'>
   readonly #ports: HandOverPorts<Item>
   /** Only owners with such keys have one. */
   readonly #routes = new Map<string, Route<Item>>()
 
-  constructor(agreement: Agreement, channel: Pick<Channel, 'send'>, ports: HandOverPorts<Item>) {
+  constructor(agreement: Agreement, channel: Pick<KindChannel, 'send'>, ports: HandOverPorts<Item>) {
     this.#agreement = agreement
     this.#channel = channel
     this.#ports = ports
