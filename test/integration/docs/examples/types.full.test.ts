@@ -1,4 +1,4 @@
-/** The examples and the recipes pass TypeScript's strict checks as they stand. */
+/** The examples, the recipes and a sample of objects in plain JavaScript pass TypeScript's strict checks. */
 import assert from 'node:assert/strict'
 import { appendFileSync, cpSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -19,6 +19,7 @@ function writeRecipes(folder: string): void {
 test('compiles the examples and the recipes under strict TypeScript', () => {
   const folder = programFolder()
   cpSync(join(root, 'docs', 'examples'), folder, { recursive: true })
+  cpSync(join(root, 'test', 'package', 'object-types.mjs'), join(folder, 'object-types.mjs'))
   writeRecipes(folder)
   const names = readdirSync(folder).filter((name) => /\.m[jt]s$/.test(name))
   for (const name of ['rooms.mjs', 'fastify.mjs', 'nest.mts']) assert.ok(names.includes(name), name)
