@@ -4,7 +4,7 @@
  * call does after that is not saved, so it fails.
  */
 import { LinkPayload } from '../links/frames/link-payload.ts'
-import { encodeSendable } from '../mail/sendable.ts'
+import { encodeSendable, jsonOf } from '../mail/sendable.ts'
 import { isOnlyIterable } from '../util/async-iterable.ts'
 
 /** What a gate waits for. The methods return nothing if there is nothing to wait for. */
@@ -43,6 +43,7 @@ export class Gate {
   /** An error also tells of the state. */
   passError(error: unknown): Promise<never> {
     this.assertOpen()
+    detachData(error)
     const confirmed = this.#state?.confirm()
     if (confirmed === undefined) throw error
     return confirmed.then(() => Promise.reject(error))
@@ -75,4 +76,14 @@ export function snapshotOf(result: unknown): unknown {
   if (result instanceof LinkPayload || isOnlyIterable(result)) return result
   const encoded = encodeSendable('response', result)
   return typeof encoded === 'string' ? encoded : new Uint8Array(encoded)
+}
+
+/** The same for the `data` of an error, which can be a part of the state. */
+export function detachData(error: unknown): void {
+  try {
+    const { data } = Object(error)
+    if (typeof data === 'object') Reflect.set(Object(error), 'data', JSON.parse(jsonOf('data', data)))
+  } catch {
+    // Links tell the caller why it cannot be sent.
+  }
 }

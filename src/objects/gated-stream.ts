@@ -1,7 +1,7 @@
 /** A stream of an object. It keeps the object open, and each of its parts passes the gate. */
 import { onAbort } from '../util/abort-signals.ts'
 import { DONE, openSource, type Source } from '../util/async-iterable.ts'
-import { type Gate, snapshotOf } from './gate.ts'
+import { detachData, type Gate, snapshotOf } from './gate.ts'
 
 export interface StreamPorts {
   readonly gate: Gate
@@ -35,6 +35,9 @@ export class GatedStream implements Source {
         this.#source.next().then(resolve, reject)
       })
       if (acceptChanges !== undefined && !read.done) read = { done: false, value: snapshotOf(read.value) }
+    } catch (error) {
+      detachData(error)
+      throw error
     } finally {
       if (acceptChanges !== undefined && !gate.isBroken) await acceptChanges()
       const flushed = gate.passPart()
