@@ -134,12 +134,9 @@ describe('the storage of objects', { skip: WITHOUT_POSTGRES, concurrency: 4 }, (
     await operator.query(`INSERT INTO folkmoot_objects (kind, key) SELECT 'kind', generate_series(0, 999)`)
     const changes = Array.from({ length: 1_000 }, (_, i) => change(String(i), undefined, '1'))
     // Without a limit, the search would take 400 s.
-    const outcomes = await outcomesOf(storage, 'kind', ...changes).catch((error) => [
-      String(error.mayHaveRun),
-    ])
+    const outcomes = await outcomesOf(storage, 'kind', ...changes)
     assert.ok(outcomes.every((outcome) => outcome !== true))
-    assert.match(String(outcomes.at(-1)), /55P03|^false$/)
-    assert.notEqual(outcomes.at(-1), false)
+    assert.match(String(outcomes.at(-1)), /refused a locked row.*55P03/)
   })
 
   test('loses no confirmed write in a crash, even with synchronous_commit off', async (t) => {
