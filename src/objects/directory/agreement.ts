@@ -101,9 +101,13 @@ export class Agreement {
     return this.#fence.hasPaused && this.isListed
   }
 
-  /** Whether the others have declared this process failed in its last pause, and not all have answered since. */
-  get wasMissed(): boolean {
-    return this.#fence.wasMissed
+  /**
+   * Whether the others seem to have declared this process failed in its last pause, and not all have answered
+   * since. If none can tell it so, the sign is a link that has ended.
+   */
+  get wasReplaced(): boolean {
+    const isUntold = this.#ports.persistence === 'save' && this.#fence.isUnheard
+    return this.#fence.wasMissed || (isUntold && this.view.unreachable.length > 0)
   }
 
   /** Until then, a key that closes leaves a tombstone. */
@@ -355,7 +359,8 @@ export class Agreement {
     const toldOf = isComplete ? [] : ids.flatMap((id) => this.#owners.get(id)?.question.ready ?? [])
     // In the deploy that adds a storage, a new row would replace a state that a silent holder has in memory.
     const isStored = this.#ports.persistence === 'storage' && ids.every((id) => this.hasStorage(id) !== false)
-    this.#ownership.onCompared(view, { awaited, copies, toldOf, wasMissed: this.wasMissed, isStored })
+    const { wasMissed } = this.#fence
+    this.#ownership.onCompared(view, { awaited, copies, toldOf, wasMissed, isStored })
     awaited.clear()
   }
 

@@ -31,7 +31,12 @@ export class Fence {
    * in a view without this process, which the others have shared. So one of them would have missed it too.
    */
   get mayMissSaves(): boolean {
-    return this.#stage === 'unheard' || this.#wasMissed
+    return this.isUnheard || this.#wasMissed
+  }
+
+  /** Whether no holder has answered since the pause, although this process has gone on. */
+  get isUnheard(): boolean {
+    return this.#stage === 'unheard'
   }
 
   get unlisted(): string[] {

@@ -296,3 +296,55 @@ test('agrees only when its own duplicates have closed, and then starts no round 
   agreement.onTick(0)
   assert.deepEqual([subject.takeSent(), subject.decided], [[`invite to ${B}`], [SELF]])
 })
+
+test('lets no copy of a key close while its loser saves, and asks again at each tick', () => {
+  const subject = new Subject(viewOf(SELF, B))
+  const { agreement } = subject
+  const loser = (isSaving: boolean): ListedCopy => ['key', 9, 0, false, [1, 9, 5, 5], isSaving]
+  subject.own.set('key', { ...ownCopy(0), usedAt: 10_000 })
+  subject.answer(B, [loser(true)])
+  assert.deepEqual(subject.takeSent(), [`invite to ${B}`])
+  assert.deepEqual([agreement.isDecided(SELF, 'key'), agreement.isDecided(SELF, 'other')], [false, true])
+  agreement.onTick(10_000)
+  subject.answer(B, [loser(false)])
+  assert.deepEqual(subject.takeSent(), [`question to ${B}`, `drop to ${B}`])
+  agreement.receive(B, { type: 'dropped', round: subject.round }, 10_000)
+  assert.equal(agreement.isDecided(SELF, 'key'), true)
+})
+
+test('leaves the keys undecided that an invitation postpones', () => {
+  const subject = new Subject(viewOf(SELF, B))
+  const { agreement } = subject
+  subject.ask(B, 1)
+  agreement.receive(B, { type: 'invite', round: 1, postponed: ['key'] }, 0)
+  assert.deepEqual([agreement.isDecided(B, 'key'), agreement.isDecided(B, 'other')], [false, true])
+})
+
+test('clears no copy after a pause in which it was missed, until the silent holder has answered', () => {
+  const [missed, other] = [true, false].map((wasMissed) => {
+    const subject = new Subject(new View([SELF, B, C], [SELF, B, C], [C]))
+    subject.agreement.onPause(10_000)
+    assert.equal(subject.agreement.isCleared(SELF, 'key'), false)
+    subject.answer(B, [], { missing: wasMissed ? [[SELF, 0]] : [] })
+    assert.equal(subject.agreement.isAgreed, true)
+    return subject
+  })
+  assert.deepEqual([missed.agreement.isCleared(SELF, 'key'), missed.agreement.wasReplaced], [false, true])
+  assert.deepEqual([other.agreement.isCleared(SELF, 'key'), other.agreement.wasReplaced], [true, false])
+  missed.agreement.onView(viewOf(SELF, B, C), 10_000)
+  for (const from of [B, C]) missed.answer(from)
+  assert.equal(missed.agreement.isCleared(SELF, 'key'), true)
+})
+
+test('clears the copy of another owner only at its invitation after the pause', () => {
+  const subject = new Subject(viewOf(SELF, B))
+  const { agreement } = subject
+  subject.ask(B, 1)
+  agreement.receive(B, { type: 'invite', round: 1 }, 0)
+  agreement.onPause(10_000)
+  subject.answer(B)
+  assert.equal(agreement.isCleared(B, 'key'), false)
+  subject.ask(B, 2)
+  agreement.receive(B, { type: 'invite', round: 2 }, 10_000)
+  assert.equal(agreement.isCleared(B, 'key'), true)
+})
