@@ -5,7 +5,7 @@ import { IS_RELEASE, SEED, scaled } from '../../support/scale.ts'
 import { seedRange } from '../campaign/stored-seeds.ts'
 import { EPISODE_NAMES, runObjects } from './run.ts'
 
-const SEEDS = scaled(IS_RELEASE ? 28 : EPISODE_NAMES.length)
+const SEEDS = scaled((IS_RELEASE ? 3 : 1) * EPISODE_NAMES.length)
 
 test(`keeps the guarantees of objects over ${SEEDS} seeds`, async (t) => {
   const sums: Record<string, number> = {}
@@ -20,7 +20,11 @@ test(`keeps the guarantees of objects over ${SEEDS} seeds`, async (t) => {
   }
   t.diagnostic(JSON.stringify(sums))
   assert.deepEqual(failures, [])
-  const outcomes = ['idle', 'moving', 'shutdown', 'duplicate'].map((reason) => `closed as ${reason}`)
+  const outcomes = [
+    ...['idle', 'moving', 'shutdown', 'duplicate'].map((reason) => `closed as ${reason}`),
+    ...['write', 'read', 'forget', 'call stale', 'call unknown'].map((what) => `stored ${what}`),
+    ...['alarms', 'alarms that threw', 'results of watches', 'started alone', 'short split'],
+  ]
   if (SEEDS >= EPISODE_NAMES.length)
     assert.deepEqual(
       [...EPISODE_NAMES, ...outcomes].filter((name) => sums[name] === undefined),
