@@ -5,6 +5,8 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { describe, test } from 'node:test'
+import { objects } from 'folkmoot/objects'
+import { memoryStorage } from 'folkmoot/simulator'
 import { eventually } from '../../support/eventually.ts'
 import { addressOf } from '../../support/local.ts'
 import { startMember, tolerantMember } from '../../support/members.ts'
@@ -40,6 +42,7 @@ const firing = (problem: string) => `ALERTS{alertstate="firing", problem=~"${pro
 describe('alerts and panels', { skip: withoutProgram('promtool') }, () => {
   test('the first crash and the first failed requests raise their alerts', async (t) => {
     const one = await startMember(t, { nodeName: 'one', profile: 'local', threads: undefined })
+    objects(one, 'stored', { storage: memoryStorage(), initial: {}, methods: {} })
     const scrape = await scraperOf(one)
     const atStart = await scrape()
     const two = await startMember(t, { nodeName: 'two', profile: 'local' })
@@ -63,6 +66,47 @@ describe('alerts and panels', { skip: withoutProgram('promtool') }, () => {
         [3, firing('members crash.*'), true],
         [3, firing('requests fail'), true],
       ],
+    )
+  })
+
+  test('a failing alarm, a full table and an outage of the storage raise their alerts', async (t) => {
+    const one = await tolerantMember(t, { nodeName: 'one' })
+    one.on('handler-failed', () => undefined)
+    const storage = memoryStorage()
+    const timer = {
+      initial: { at: 0 },
+      methods: { start: (state: { at: number }) => (state.at = Date.now()) },
+    }
+    const stored = objects(one, 'stored', { ...timer, storage })
+    const small = objects(one, 'small', {
+      ...timer,
+      maxObjects: 1,
+      alarmAt: ({ at }) => at,
+      alarm: () => assert.fail('the alarm fails'),
+    })
+    const scrape = await scraperOf(one)
+    const atStart = await scrape()
+
+    await small.get('first').start()
+    await assert.rejects(small.get('second').start(), { reason: 'full' })
+    storage.isDown = true
+    const waiting = stored.get('first', PATIENT).start()
+    const faulty = await eventually('both gauges', async () => {
+      const text = await scrape()
+      return text.match(/^folkmoot_objects_(storage_down|overdue_alarms)\{.*\} 1$/gm)?.length === 2
+        ? text
+        : undefined
+    })
+    storage.isDown = false
+    await waiting
+    const problems = ['new keys are refused.*', 'the storage of objects.*', 'alarms are late.*']
+    evaluate(
+      t,
+      [atStart, atStart, faulty, faulty],
+      problems.flatMap((problem): Expectation[] => [
+        [1, firing(problem), false],
+        [3, firing(problem), true],
+      ]),
     )
   })
 
