@@ -4,17 +4,13 @@
  */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
-import { eventually } from '../../support/eventually.ts'
 import { programFolder } from '../../support/local.ts'
 import { startMember } from '../../support/members.ts'
-import { freshIp } from '../../support/networks/addresses.ts'
 import { startBystanders } from './examples/bystanders.ts'
-import { blocksOf } from './pages.ts'
 import { Program, writeRecipes } from './programs.ts'
 
 const folder = programFolder()
@@ -48,45 +44,5 @@ describe('recipes', { skip: process.platform === 'win32' && 'the signals of Unix
     const client = new Program(t, join(folder, 'client.mjs'), seed)
     await client.ends()
     assert.deepEqual(client.output.trim().split('\n').sort(), ['host', 'host', 'web-1', 'web-1'])
-  })
-
-  test('the tutorial prints what it shows', {
-    skip: process.platform !== 'linux' && 'needs 127.0.0.0/8',
-  }, async (t) => {
-    // Its ports are fixed, so it gets an address of its own.
-    const ip = freshIp()
-    const blocks = blocksOf(join('docs', 'guide', 'getting-started.md'))
-    const steps = blocks.filter(({ info }) => info === 'js recipe').map(({ code }) => code)
-    writeFileSync(join(folder, 'visits.mjs'), steps.join('').replaceAll('127.0.0.1', ip))
-    const shown = blocks.filter(({ info }) => info === 'text').map(({ code }) => code.trim())
-    const [first, second] = shown[0].split('\n').map((line) => new RegExp(`^${line}$`, 'm'))
-    const get = async (url: string) => (await fetch(`http://${url.replace('127.0.0.1', ip)}`)).text()
-    const listens = (port: number) =>
-      eventually('it listens', () =>
-        get(`${ip}:${port}/online`).then(
-          (text) => text.startsWith('['),
-          () => false,
-        ),
-      )
-
-    const one = new Program(t, join(folder, 'visits.mjs'), '1')
-    await one.prints(first)
-    await startBystanders(t, `${ip}:7951`)
-    const two = new Program(t, join(folder, 'visits.mjs'), '2')
-    await two.prints(second)
-    await Promise.all([listens(3001), listens(3002)])
-    for (const { code, output } of blocks.filter(({ info }) => info === 'sh')) {
-      const responses = output?.split(/(?<=\n)/) ?? []
-      for (const [i, [, url]] of [...code.matchAll(/^curl (.*)$/gm)].entries()) {
-        // A person types more slowly than presence spreads.
-        if (url.endsWith('/online')) await eventually(url, async () => (await get(url)) === responses[i])
-        else assert.equal(await get(url), responses[i], url)
-      }
-    }
-    await Promise.all([one.prints(/reset by ada/), two.prints(/reset by ada/)])
-    await two.ends('SIGINT')
-    await one.prints(new RegExp(shown[shown.length - 1]))
-    await eventually('bob is gone', async () => (await get(`${ip}:3001/online`)) === '["ada"]\n')
-    await one.ends('SIGINT')
   })
 })

@@ -35,9 +35,9 @@ describe('on two hosts', { skip: withoutNamespaces }, () => {
     const [first, second, third] = [network.add(), network.add(), network.add()]
     const env = { FOLKMOOT_KEY: (await run('folkmoot', ['keygen'])).stdout }
     const one = start(t, FIRST, { args: ['one'], env, namespace: first.namespace })
-    await one.prints(/one greets Ada/)
-    start(t, FIRST, { args: ['two', first.ip], env, namespace: second.namespace })
-    await one.prints(/two greets Ada/)
+    await one.prints(/^1$/m)
+    const two = start(t, FIRST, { args: ['two', first.ip], env, namespace: second.namespace })
+    assert.notEqual(await two.prints(/^\d+$/m), '1', 'it continues the count of the first host')
 
     const code = `import { Cluster } from 'folkmoot'
       const cluster = await Cluster.create({ nodeName: 'stranger', trustedNetwork: true })

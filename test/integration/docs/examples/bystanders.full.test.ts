@@ -10,6 +10,7 @@ import { Server } from 'socket.io'
 import { eventually } from '../../../support/eventually.ts'
 import { addressOf } from '../../../support/local.ts'
 import { tolerantMember } from '../../../support/members.ts'
+import { WITHOUT_POSTGRES } from '../../../support/servers/postgres-server.ts'
 import { startBystanders } from './bystanders.ts'
 import { ChatClient } from './chat-room.ts'
 import { http, skip, startInstances } from './instances.ts'
@@ -18,7 +19,7 @@ import { onLoopback, startProduction } from './programs.ts'
 const KEYS = Array.from({ length: 60 }, (_, i) => `key-${i}`)
 
 describe('beside an agent, a worker and another service', { skip }, () => {
-  test('the production example answers every request', async (t) => {
+  test('the production example answers every request', { skip: WITHOUT_POSTGRES }, async (t) => {
     const [{ url }] = await startProduction(t, 2)
     const failures: string[] = []
     for (const key of KEYS) await http('GET', `${url}/users/${key}`).catch((error) => failures.push(error))

@@ -6,10 +6,12 @@ import { diagnose } from '../../../../src/agent/commands/doctor.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { addressOf } from '../../../support/local.ts'
 import { tolerantMember } from '../../../support/members.ts'
+import { PostgresServer, sql, WITHOUT_POSTGRES } from '../../../support/servers/postgres-server.ts'
 import { textOf } from '../pages.ts'
-import { http, skip } from './instances.ts'
+import { http, put, skip as withoutLinux } from './instances.ts'
 import { FOLKMOOT_KEY, onLoopback, PRODUCTION_ACCESS, recipe, start } from './programs.ts'
 
+const skip = withoutLinux || WITHOUT_POSTGRES
 const FASTIFY = recipe('fastify.mjs')
 const NEXT_KEY = Buffer.alloc(32, 2).toString('base64')
 const HANG = 'Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)'
@@ -17,12 +19,20 @@ const HANG = 'Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)'
 const startOperator = (t: TestContext) => tolerantMember(t, { ...PRODUCTION_ACCESS, ready: false })
 
 /** Starts a program with the keys of a rotation's first deployment. It runs `incident` on SIGUSR2. */
-async function startInstance(t: TestContext, seed: Cluster, NAME: string, code: string, incident = '') {
+async function startInstance(
+  t: TestContext,
+  seed: Cluster,
+  DATABASE_URL: string,
+  NAME: string,
+  code: string,
+  incident = '',
+) {
   const { url, env } = await onLoopback()
   const app = start(t, `process.on('SIGUSR2', async () => { ${incident} })\n${code}`, {
     env: {
       ...env,
       NAME,
+      DATABASE_URL,
       ENVIRONMENT: 'production',
       FOLKMOOT_KEY: `${FOLKMOOT_KEY},${NEXT_KEY}`,
       SEEDS: addressOf(seed),
@@ -36,39 +46,38 @@ async function startInstance(t: TestContext, seed: Cluster, NAME: string, code: 
 
 test('serves all users while instances hang, and doctor names these', { skip }, async (t) => {
   const operator = await startOperator(t)
+  const database = (await PostgresServer.start(t)).url()
   const [healthy, ...hung] = await Promise.all([
-    startInstance(t, operator, 'healthy', FASTIFY),
-    startInstance(t, operator, 'fastify', FASTIFY, HANG),
-    startInstance(t, operator, 'server', textOf('docs/examples/server.mjs'), HANG),
+    startInstance(t, operator, database, 'healthy', FASTIFY),
+    startInstance(t, operator, database, 'fastify', FASTIFY, HANG),
+    startInstance(t, operator, database, 'server', textOf('docs/examples/server.mjs'), HANG),
   ])
   const users = Array.from({ length: 30 }, (_, id) => `${id}`)
   const owners = () => new Set(users.map((id) => operator.owner(id, { tags: {} })?.name))
   assert.equal(owners().size, 3)
   assert.deepEqual((await operator.keys.list()).keys, { [FOLKMOOT_KEY]: 4, [NEXT_KEY]: 3 })
 
+  for (const id of users) await put(`${healthy.url}/users/${id}`, { id })
   for (const { child } of hung) child.kill('SIGUSR2')
   await eventually('the keys move', () => owners().size === 1)
   const stalls = (await diagnose(operator, Date.now)).filter(
     ({ text }) => text === 'its event loop is blocked',
   )
   assert.deepEqual(stalls.map(({ about }) => about).sort(), ['fastify', 'server'])
-  for (const id of users) await http('GET', `${healthy.url}/users/${id}`)
+  // A call that reaches the hung holder before it counts as silent fails at its timeout.
+  const read = (id: string) => http('GET', `${healthy.url}/users/${id}`).catch(() => undefined)
+  for (const [id, text] of await Promise.all(
+    users.map(async (id) => [id, (await read(id)) ?? (await read(id))]),
+  ))
+    assert.equal(text, JSON.stringify({ id }))
 })
 
 test('stops serving a user that was changed outside the cluster', { skip }, async (t) => {
-  // The first signal writes the user, and the second one lets half a minute pass.
-  const incident = `
-    const { now } = Date
-    if ((await database.read('7')) === '{}') await database.write('7', '{"name":"Ada"}')
-    else Date.now = () => now() + 30_001
-    console.log(Date.now === now ? 'written' : 'later')`
-  const app = await startInstance(t, await startOperator(t), 'web', FASTIFY, incident)
-  const read = () => http('GET', `${app.url}/users/7`)
-  await read()
-  app.child.kill('SIGUSR2')
-  await app.prints(/^written/m)
-  assert.equal(await read(), '{}')
-  app.child.kill('SIGUSR2')
-  await app.prints(/^later/m)
-  assert.equal(await read(), '{"name":"Ada"}')
+  const database = (await PostgresServer.start(t)).url()
+  const app = await startInstance(t, await startOperator(t), database, 'web', FASTIFY)
+  const url = `${app.url}/users/7`
+  await put(url, { name: 'Ada' })
+  await sql(database, `UPDATE folkmoot_objects SET state = '{"profile":{"name":"민지"}}'`)
+  assert.equal((await fetch(url)).status, 503, 'the open object is stale')
+  assert.equal(await http('GET', url), '{"name":"민지"}')
 })

@@ -170,4 +170,11 @@ export async function http(method: string, url: string, requestBody: string | nu
   return body
 }
 
+/** Sends a value as JSON. The response must have the status 200. */
+export async function put(url: string, value: object): Promise<void> {
+  const headers = { 'content-type': 'application/json' }
+  const response = await fetch(url, { method: 'PUT', headers, body: JSON.stringify(value) })
+  assert.equal(response.status, 200, await response.text())
+}
+
 export const skip = process.platform !== 'linux' && 'needs signals and several loopback addresses'

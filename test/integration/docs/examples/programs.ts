@@ -12,8 +12,9 @@ import { programFolder } from '../../../support/local.ts'
 import { freePort, freshIp } from '../../../support/networks/addresses.ts'
 import { inNamespace } from '../../../support/networks/virtual-network.ts'
 import { isRunning, kill, killAtExit } from '../../../support/processes/child-process.ts'
+import { PostgresServer } from '../../../support/servers/postgres-server.ts'
 import { blocksOf, pages, root, textOf } from '../pages.ts'
-import { type Instance, startInstances } from './instances.ts'
+import { type Instance, type InstanceOptions, startInstances } from './instances.ts'
 
 export const GUIDE = 'docs/guide/deployment.md'
 export const FOLKMOOT_KEY = Buffer.alloc(32, 1).toString('base64')
@@ -78,16 +79,16 @@ export function startServer(t: TestContext, env: Record<string, string>, namespa
   return start(t, textOf('docs/examples/server.mjs'), { env: { ...common, ...env }, namespace })
 }
 
-/** Instances of the service in "Going to production". */
-export function startProduction(t: TestContext, count: number, lastCode?: string): Promise<Instance[]> {
-  const env = { ENVIRONMENT: 'production', FOLKMOOT_KEY, DRAIN_DELAY_MS: '0' }
-  return startInstances(t, 'web', {
-    count,
-    code: recipe('fastify.mjs'),
-    lastCode,
-    access: PRODUCTION_ACCESS,
-    env,
-  })
+/** Instances of the service in "Going to production", with a new database. */
+export async function startProduction(
+  t: TestContext,
+  count: number,
+  programs: Pick<InstanceOptions, 'code' | 'lastCode'> = {},
+): Promise<Instance[]> {
+  const DATABASE_URL = (await PostgresServer.start(t)).url()
+  const env = { ENVIRONMENT: 'production', FOLKMOOT_KEY, DRAIN_DELAY_MS: '0', DATABASE_URL }
+  const code = recipe('fastify.mjs')
+  return startInstances(t, 'web', { count, code, access: PRODUCTION_ACCESS, env, ...programs })
 }
 
 export async function onLoopback() {
