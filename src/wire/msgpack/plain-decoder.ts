@@ -69,6 +69,17 @@ export function assertWithinLimits(packed: Uint8Array): void {
   if (packed.length > MAX_LEVELS) scanner.lengthOfFirst(packed)
 }
 
+/** For a sender that counts the levels itself. The whole value has the level 0. */
+export function assertLevel(level: number): void {
+  if (level > MAX_LEVELS) throw new RangeError(TOO_MANY_LEVELS)
+}
+
+/** The rest of `assertWithinLimits()`, for such a sender. */
+export function assertFewValues(packed: Uint8Array): void {
+  // Each value takes at least one byte.
+  if (packed.length * OBJECT_BYTES > MAX_DECODED_BYTES) scanner.lengthOfFirst(packed)
+}
+
 export class PlainDecoder {
   readonly #unpackr: Unpackr
 

@@ -2,10 +2,12 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { test } from 'node:test'
+import { Packr } from 'msgpackr'
 import { z } from 'zod'
 import { Cluster, type Invalid, InvalidPayload, typed } from '../../../src/index.ts'
 import { codecChange } from '../../../src/typed/codec-changes.ts'
 import { msgpack } from '../../../src/typed/msgpack.ts'
+import { MAX_LEVELS } from '../../../src/wire/msgpack/plain-decoder.ts'
 import fc from '../../support/fast-check.ts'
 
 const RECORD = {
@@ -54,6 +56,86 @@ test('converts the properties of an object, and leaves the object as it was', ()
   const hex = (one: unknown) => Buffer.from(msgpack.encode(one)).toString('hex')
   assert.equal(hex(value), hex({ set: [1], map: {}, at: 2n ** 40n }))
   assert.deepEqual(value, made())
+})
+
+/** The rules of the codec, with a copy of everything. */
+function copied(value: unknown): unknown {
+  if (typeof value === 'number')
+    return Number.isSafeInteger(value) && (value >= 2 ** 32 || value < -(2 ** 31)) ? BigInt(value) : value
+  if (typeof value !== 'object' || value === null || value instanceof Uint8Array || value instanceof Date)
+    return value
+  if (Array.isArray(value) || value instanceof Set) return Array.from(value, copied)
+  if ('toJSON' in value && typeof value.toJSON === 'function') return copied(value.toJSON())
+  const entries = Object.entries(value instanceof Map ? Object.fromEntries(value) : value)
+  return Object.fromEntries(
+    entries.flatMap(([name, inner]) => (inner === undefined ? [] : [[name, copied(inner)]])),
+  )
+}
+
+class Account {}
+class List extends Array<unknown> {}
+
+const { value: anyValue } = fc.letrec((tie) => {
+  const items = fc.array(tie('value'), { maxLength: 4 })
+  const entries = fc.array(fc.tuple(fc.constantFrom('a', 'b', '7', '이름', '__proto__'), tie('value')), {
+    maxLength: 4,
+  })
+  // A change of the caller's value would throw.
+  const objectOf = (prototype: object | null) =>
+    entries.map((all) => Object.freeze(Object.setPrototypeOf(Object.fromEntries(all), prototype)))
+  return {
+    value: fc.oneof(
+      { maxDepth: 4 },
+      fc.oneof(
+        fc.constantFrom(undefined, null, true, 2 ** 40, -(2 ** 31) - 1, 5n, new Date(5), Uint8Array.of(1)),
+        fc.double(),
+        fc.integer(),
+        fc.string(),
+      ),
+      items.map((all) => Object.freeze(all)),
+      fc.sparseArray(tie('value'), { maxLength: 4 }),
+      items.map((all) => List.from(all)),
+      items.map((all) => new Set(all)),
+      entries.map((all) => new Map(all)),
+      ...[Object.prototype, null, Account.prototype, { inherited: 1 }].map(objectOf),
+      tie('value').map((inner) => ({ toJSON: () => inner })),
+      tie('value').map((inner) => Object.defineProperty({}, 'got', { get: () => inner, enumerable: true })),
+    ),
+  }
+})
+
+test('writes any value as it would write a converted copy of it', () => {
+  const packr = new Packr({ useRecords: false, variableMapSize: true, encodeUndefinedAsNil: true })
+  fc.assert(
+    fc.property(anyValue, (value) => {
+      assert.equal(
+        Buffer.from(msgpack.encode(value)).toString('hex'),
+        packr.pack(copied(value)).toString('hex'),
+      )
+    }),
+    { numRuns: 2_000 },
+  )
+})
+
+test('sends exactly the levels and the number of values that a receiver takes', () => {
+  const wrappers = [
+    (inner: unknown) => [inner],
+    (inner: unknown) => ({ inner }),
+    (inner: unknown) => new Set([inner]),
+    (inner: unknown) => new Map([['inner', inner]]),
+    (inner: unknown) => ({ toJSON: () => [inner] }),
+  ]
+  for (const wrap of wrappers)
+    for (const innermost of [1, [], { omitted: undefined }]) {
+      const deepest = Array.from({ length: MAX_LEVELS }).reduce(wrap, innermost)
+      msgpack.decode(Buffer.from(msgpack.encode(deepest)))
+      assert.throws(() => msgpack.encode(wrap(deepest)), /more than 500 levels/)
+    }
+  const cycle: unknown[] = []
+  cycle.push(cycle)
+  assert.throws(() => msgpack.encode(cycle), /more than 500 levels/)
+  msgpack.encode(new Array(2 ** 20 - 1).fill([]))
+  assert.throws(() => msgpack.encode(new Array(2 ** 20).fill([])), /too many values/)
 })
 
 test('reads back any value of JSON', () => {
