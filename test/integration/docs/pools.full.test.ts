@@ -20,6 +20,16 @@ test('each pool of the manual has a listener, or goes to postgres(), which adds 
   )
 })
 
+// The error has the pool's client as a property, which is also the listener's second argument.
+test('the listener of each pool logs only the message', () => {
+  const blocks = pages.flatMap(blocksOf).filter(({ code }) => NEW_POOL.test(code))
+  const logsAll = /\.on\('error', (console\.\w+\)|\((\w+)\) => console\.\w+\(.*\b\2\))/
+  assert.deepEqual(
+    blocks.filter(({ code }) => logsAll.test(code)).map(({ page, line }) => `${page}:${line}`),
+    [],
+  )
+})
+
 test('the handler of the overload guide outlasts a restart of its database', {
   skip: WITHOUT_POSTGRES,
 }, async (t) => {
@@ -50,4 +60,5 @@ test('the handler of the overload guide outlasts a restart of its database', {
   await server.restart()
   program.child.kill('SIGHUP')
   await program.prints('call 2 민준')
+  assert.doesNotMatch(program.output, /secretKey/, 'the log has the state of a connection')
 })
