@@ -80,6 +80,8 @@ export class Agreement {
   readonly #ownership: Ownership
   readonly #fence = new Fence()
   #round = new Round(0, 0)
+  /** When a member last became unreachable. Rounds begin too often to count the wait for it. */
+  #unreachableAt = 0
 
   constructor(self: string, ports: AgreementPorts) {
     this.#self = self
@@ -182,6 +184,7 @@ export class Agreement {
     const before = this.view
     if (view === before) return this.advance(now)
     this.view = view
+    if (view.unreachable.some((name) => !before.unreachable.includes(name))) this.#unreachableAt = now
     this.#fence.onListed(view.holders.keys())
     this.#ownership.onView(view)
     if (view.digest !== before.digest) return this.#startAnew(now)
@@ -241,8 +244,8 @@ export class Agreement {
     if (this.#fence.unlisted.length > 0) return false
     if (now - phaseStartedAt >= MAX_WAIT_MS) return true
     // Until a holder that knows the others answers, a member with unknown subscriptions may hold any key.
-    const isUninformed =
-      this.#ownership.shared === undefined || (this.#fence.hasPaused && answered.size === 0)
+    const isNew = this.#ownership.shared === undefined && now - this.#unreachableAt < MAX_WAIT_MS
+    const isUninformed = isNew || (this.#fence.hasPaused && answered.size === 0)
     if (phase === 'asking' && isUninformed && unreachable.length > 0) return false
     // If nobody responds after a pause, all holders may have been replaced.
     if (this.#fence.hasPaused && answered.size === 0) return awaited.size === 0
