@@ -17,7 +17,7 @@ test('shows each kind with its counts, and without keys', async (t) => {
   const listed = async () => (await fetch(url, { headers: { authorization: 'Bearer sesame' } })).json()
   assert.deepEqual(await listed(), { kinds: [] })
 
-  const rooms = objects(cluster, 'rooms', { open: () => 'secret state', handle: () => 'done' })
+  const rooms = objects(cluster, 'rooms', { open: () => 'secret state', handle: () => 'done', save() {} })
   objects(cluster, 'documents')
   for (const key of ['secret one', 'secret two']) await rooms.request(key)
   const none = { kept: 0, waiting: 0, hung: 0, unsaved: 0, failedWrites: 0, overdueAlarms: 0 }

@@ -146,7 +146,7 @@ describe('the page', { skip: withoutBrowser, concurrency: 2 }, () => {
       const { clusters, servers, page } = await startInstances(t)
       const kinds = clusters.map((cluster) => {
         const { name } = cluster.localMember()
-        return objects(cluster, `of-${name}`, { open: () => 0, handle: () => 'done' })
+        return objects(cluster, `of-${name}`, { open: () => 0, handle: () => 'done', save() {} })
       })
       await region(page, 'Objects').waitFor()
       const texts = await recordTexts(page, '.page')
