@@ -77,11 +77,12 @@ export const TRIALS = {
       throw error
     }
   },
-  'objects, deploy': objectsIn('deploy', 'scaling'),
-  'objects, blocked': objectsIn('blocked', 'blocked'),
-  'objects, breaks': objectsIn('broken links', 'broken links'),
-  'objects, freeze': objectsIn('freeze', 'freeze'),
-  'objects, partition': objectsIn('partition', 'partition'),
+  'objects, deploy': objectsIn('deploy'),
+  'objects, breaks': objectsIn('broken links'),
+  'objects, crash': objectsIn('crash'),
+  'objects, freeze': objectsIn('freeze'),
+  'objects, hung': objectsIn('hung'),
+  'objects, two writers': objectsIn('two writers'),
   links: linksIn(),
   'links, breaks': linksIn('breaking connections'),
   'links, blocked': linksIn('blocked subscriber'),
@@ -104,8 +105,8 @@ function objectsIn(...episodes: string[]): (seed: number) => Promise<string | un
       await runObjects(seed, episodes)
       return undefined
     } catch (error) {
-      if (error instanceof ObjectRuleBroken) return error.rule
-      throw error
+      // An illegal transition of an object throws in its process, and fails the campaign too.
+      return error instanceof ObjectRuleBroken ? error.rule : `${error}`.split('\n')[0]
     }
   }
 }

@@ -2,7 +2,7 @@
 import type { SimulatedProcess } from 'folkmoot/simulator'
 import type { ConfirmedCall } from '../../support/objects/judge.ts'
 import { kindOf } from '../../support/objects/lists.ts'
-import { LOG_KEYS } from './logs.ts'
+import { LOG_KEYS, TIMER_KEYS } from './logs.ts'
 import type { Service } from './service.ts'
 
 /** A split that ends before a copy stops being young. */
@@ -20,6 +20,7 @@ interface Fault {
   readonly mayBeLost?: Calls
 }
 
+const isStored = (key: string): boolean => kindOf(key) === 'stored'
 const isInMemory = (key: string): boolean => kindOf(key) === 'kept' || kindOf(key) === 'plain'
 
 function callsIn(lists: ReadonlyMap<string, readonly number[]>): Calls {
@@ -163,7 +164,7 @@ export const EPISODES: Readonly<Record<string, (service: Service) => Promise<voi
         const healthy = service.holders.filter((other) => other !== node)
         const keys = healthy.flatMap((other) => judge.keysOf(service.idOf(other)))
         await service.read(keys, 'a hung holder harms only its own keys', '5s')
-        const stored = LOG_KEYS.filter((key) => kindOf(key) === 'stored')
+        const stored = LOG_KEYS.filter(isStored)
         await service.read(stored, 'the stored keys of a hung holder are served elsewhere', '2s')
       }
       await deployBeside(service, [node])
@@ -264,6 +265,29 @@ export const EPISODES: Readonly<Record<string, (service: Service) => Promise<voi
       await sim.advance(random.next() < 0.5 ? random.below(1_500) : '15s')
       sim.heal()
       logs.storage.responseLoss = 0
+    })
+  },
+  /** Both sides of a partition keep calling the same few stored keys. */
+  async 'two writers'(service) {
+    const { sim, random, logs } = service
+    const minority = service.pick(Math.floor(service.holders.length / 2))
+    const losers = minority.map((node) => service.idOf(node))
+    const { delay } = logs.storage
+    await withFault(service, { losers, maySplit: true, mayBeLost: () => true }, async () => {
+      service.isQuiet = true
+      sim.partition(minority)
+      await untilFailed(service, minority[0])
+      await sim.advance('8s')
+      service.hotKeys = [LOG_KEYS, TIMER_KEYS].flatMap((keys) => keys.find(isStored) ?? [])
+      service.isQuiet = false
+      logs.storage.delay = 20 + random.below(80)
+      for (const responseLoss of [0.2, 0]) {
+        logs.storage.responseLoss = responseLoss
+        await sim.advance('10s')
+      }
+      logs.storage.delay = delay
+      service.hotKeys = undefined
+      sim.heal()
     })
   },
   /** No call fails. */

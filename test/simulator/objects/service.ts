@@ -40,6 +40,8 @@ export class Service {
   onOpen: ((process: string, key: string, hasState: boolean) => void) | undefined
   /** While it is set, the keys have time to become idle. */
   isQuiet = false
+  /** While it is set, all calls go to these keys. */
+  hotKeys: readonly string[] | undefined
   /** The current process of each node. */
   readonly #instances = new Map<string, Instance>()
   readonly #pending = new Map<
@@ -209,7 +211,7 @@ export class Service {
   async #load(instance: Instance): Promise<void> {
     while (!instance.isStopping) {
       const chance = Math.random()
-      const keys = chance < 0.6 ? LIST_KEYS : chance < 0.94 ? LOG_KEYS : TIMER_KEYS
+      const keys = this.hotKeys ?? (chance < 0.6 ? LIST_KEYS : chance < 0.94 ? LOG_KEYS : TIMER_KEYS)
       const key = keys[Math.floor(Math.random() ** 2 * keys.length)]
       const stuckAt = Date.now() - STUCK_MS
       const stuck = [...this.#pending.values()].filter((call) => call.key === key && call.at < stuckAt)

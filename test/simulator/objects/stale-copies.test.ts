@@ -1,8 +1,8 @@
-/** A copy that may be stale never overwrites a save. */
+/** A copy that may be stale never overwrites a save, and an empty one never replaces a history. */
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import type { SimulatedProcess } from 'folkmoot/simulator'
-import { type Counter, type CounterOptions, Database, KEYS, Scene, sleep } from './scene.ts'
+import { type Counter, type CounterOptions, Database, IN_MEMORY, KEYS, Scene, sleep } from './scene.ts'
 
 /** The first process only calls. */
 const start = (t: TestContext, optionsOf: (name: string) => CounterOptions, holders = 3) =>
@@ -124,4 +124,20 @@ test('saves in a drain after a pause beside a hung holder, if their link has las
   const { scene, database, a, keys } = await unblockBesideHung(t, 2)
   await scene.drain(a)
   assert.deepEqual(new Set(keys.map((key) => database.get(key))), new Set([1]))
+})
+
+test('keeps a state through a short pause, although it has had no call since it moved', async (t) => {
+  const scene = await start(t, () => IN_MEMORY, 1)
+  const [gateway, old] = scene.nodes
+  for (const count of [1, 2]) await scene.expect(gateway, count)
+  const [a] = await scene.sim.start(2)
+  await scene.stop(old)
+  a.pause()
+  await scene.untilFailed(a, gateway)
+  const counts = await scene.callAll(gateway)
+  a.resume()
+  await scene.sim.until(() => scene.sim.isOneView)
+  await scene.sim.advance('5s')
+  const emptied = KEYS.filter((_, i) => counts[i] === 1)
+  await scene.expect(gateway, 3, emptied)
 })

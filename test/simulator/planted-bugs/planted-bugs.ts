@@ -15,11 +15,13 @@ export interface Search {
   replacement: Replacement
   trial: Trial
   scenario: PlantedBug['scenario']
+  test?: PlantedBug['test']
   seeds: readonly number[]
   wanted: number
 }
 
 export interface Finding {
+  /** 0 for a named test. */
   seed: number
   rule: string
 }
@@ -43,10 +45,16 @@ const rulesWithoutBug = new Map<string, string | undefined>()
 
 /**
  * Returns seeds that break a rule with the bug and none without it. The search begins with
- * `stored`, so an outdated seed costs time but does not fail the test.
+ * `stored`, so an outdated seed costs time but does not fail the test. A named test runs
+ * without the bug in its own file.
  */
 export async function findBug(bug: PlantedBug, stored: readonly number[] = []): Promise<Finding[]> {
-  const { trial = 'invariants', scenario } = bug
+  const { trial = 'invariants', scenario, test } = bug
+  if (test !== undefined) {
+    const found = await search({ replacement: withBug(bug), trial, scenario, test, seeds: [], wanted: 1 })
+    assert.equal(found.length, 1, `no such test fails: ${test.join(', ')}`)
+    return found
+  }
   const wanted = trial === 'false-positives' ? MIN_FALSE_POSITIVES : 1
   let seeds = [...new Set([...stored, ...candidates(trial)])]
   const findings: Finding[] = []
