@@ -223,7 +223,7 @@ function messageOf(event: UserEvent | QueryEvent, now: number): MessageRecord {
 
 function textOrBytes(payload: Uint8Array): { payload: string } | { base64: string } {
   try {
-    return { payload: new TextDecoder('utf-8', { fatal: true }).decode(payload) }
+    return { payload: new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(payload) }
   } catch {
     return { base64: Buffer.from(payload).toString('base64') }
   }

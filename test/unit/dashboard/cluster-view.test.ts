@@ -123,6 +123,15 @@ test('forgets reaped members, and shows payloads that are no text as base64', ()
   ])
 })
 
+test('keeps the leading U+FEFF of a payload', () => {
+  const view = new ClusterView('a', 'e', 0)
+  const payload = Buffer.from('\ufeff이름,값')
+  view.apply(withMethods({ type: 'user-event', name: 'n', payload, lamportTime: 3, coalesce: false }), 2)
+  assert.deepEqual(view.log.newest(1), [
+    { type: 'user-event', at: 2, name: 'n', payload: '\ufeff이름,값', lamportTime: 3 },
+  ])
+})
+
 for (const [before, after, became] of [
   [{ starting: 'true' }, {}, 'ready'],
   [{}, { draining: 'true' }, 'draining'],
