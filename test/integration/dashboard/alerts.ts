@@ -11,10 +11,15 @@ import { Registry } from 'prom-client'
 import { folderOf } from '../../support/local.ts'
 import { rowsOf, textOf } from '../docs/pages.ts'
 
-const section = textOf('docs/reference/metrics.md').split('## What to alert on')[1].split('\n## ')[0]
-export const ALERTS = rowsOf(section)
-  .slice(2)
-  .map(([problem, expr]) => ({ problem, expr: expr.replaceAll('`', '').replaceAll('\\|', '|') }))
+function alertsIn(page: string, heading: string) {
+  const [section] = textOf(page).split(heading)[1].split('\n## ')
+  return rowsOf(section)
+    .slice(2)
+    .map(([problem, expr]) => ({ problem, expr: expr.replaceAll('`', '').replaceAll('\\|', '|') }))
+}
+
+export const ALERTS = alertsIn('docs/reference/metrics.md', '## What to alert on')
+export const OBJECT_ALERTS = alertsIn('docs/guide/monitoring.md', '### Alerts for objects')
 
 export type Expectation = [minute: number, expr: string, holds: boolean]
 
@@ -23,7 +28,11 @@ function runPromtool(t: TestContext, scrapes: readonly string[], checks: readonl
   for (const [minute, scrape] of scrapes.entries())
     for (const [, name, value] of scrape.matchAll(/^(\w.*) (\S+)$/gm))
       series.set(name, Object.assign(series.get(name) ?? scrapes.map(() => '_'), { [minute]: value }))
-  const rules = ALERTS.map(({ problem, expr }) => ({ alert: 'Folkmoot', expr, labels: { problem } }))
+  const rules = [...ALERTS, ...OBJECT_ALERTS].map(({ problem, expr }) => ({
+    alert: 'Folkmoot',
+    expr,
+    labels: { problem },
+  }))
   const cases = {
     interval: '1m',
     // Prometheus marks a series as stale when a scrape no longer has it.

@@ -4,6 +4,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { SETTINGS } from '../../../src/agent/config/settings.ts'
+import { STALE_CODE, UNCONFIRMED_CODE } from '../../../src/objects/errors.ts'
 import { BOUNDS, LAN, type Numbers, PROFILES } from '../../../src/options/defaults.ts'
 import { validateOptions } from '../../../src/options/options.ts'
 import { METRIC_HELP } from '../../../src/util/metric-names.ts'
@@ -45,6 +46,7 @@ test('lists exactly the errors that the sources create', () => {
       ([, code]) => code,
     ),
   )
+  made.push(STALE_CODE, UNCONFIRMED_CODE)
   const documented = rowsOf(textOf('docs/reference/errors.md')).flatMap(([codes]) =>
     [...codes.matchAll(/`(ERR_[A-Z_]+)`/g)].map(([, code]) => code),
   )

@@ -3,6 +3,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Cluster } from 'folkmoot'
 import { registerMetrics } from 'folkmoot/metrics/prometheus'
+import { objects } from 'folkmoot/objects'
+import { memoryStorage } from 'folkmoot/simulator'
 import { AggregatorRegistry, Registry } from 'prom-client'
 import { eventually } from '../../../support/eventually.ts'
 import { addressOf, folderOf } from '../../../support/local.ts'
@@ -30,6 +32,33 @@ test('counts a shared member once', async (t) => {
   for (const worker of workers) await worker.userEvent('started')
   const valueIn = await aggregate(workers)
   assert.deepEqual([valueIn(ALIVE), valueIn('serf_events_total\\{')], [1, 4])
+})
+
+test('adds up the objects of the workers of a share, and shows an outage that one of them sees', async (t) => {
+  const share = folderOf(t, 'share-')
+  const workers: Cluster[] = []
+  for (let i = 0; i < 2; i++) workers.push(await startLocal(t, { share, nodeName: 'host' }))
+  const storage = memoryStorage()
+  const counter = { initial: { count: 0 }, methods: { add: (state: { count: number }) => ++state.count } }
+  const [counters] = workers.map((cluster) => objects(cluster, 'counters', { storage, ...counter }))
+  const valuesOf = async (...names: string[]) =>
+    names.map((name) => `folkmoot_objects_${name}\\{`).map(await aggregate(workers))
+  const addToAll = () => Promise.all(Array.from({ length: 40 }, (_, i) => counters.get(`방${i}`).add()))
+  const listsBoth = async (one: Cluster) => (await aggregate([one]))('folkmoot_objects_holders') === 2
+  for (const worker of workers) await eventually('it lists both holders', () => listsBoth(worker))
+  await addToAll()
+  assert.deepEqual(await valuesOf('holders', 'open', 'writes_total', 'storage_down'), [2, 40, 40, 0])
+
+  storage.delay = 1_000
+  const slow = addToAll()
+  await eventually('all objects wait', async () => (await valuesOf('storage_waits'))[0] === 40, { every: 10 })
+  storage.delay = 2
+  await slow
+  storage.isDown = true
+  const waiting = counters.get('방0').add()
+  await eventually('the outage shows', async () => (await valuesOf('storage_down'))[0] === 1)
+  storage.isDown = false
+  await waiting
 })
 
 test('adds up the work of separate members, but not their views of the cluster', async (t) => {
