@@ -7,10 +7,12 @@ import { test } from 'node:test'
 import { withoutNamespaces } from '../support/networks/virtual-network.ts'
 import { withoutSerf } from '../support/processes/serf-agent.ts'
 import { SEED, scaled } from '../support/scale.ts'
+import { WITHOUT_POSTGRES } from '../support/servers/postgres-server.ts'
 import { STEP_NAMES } from './deploy/steps.ts'
 import { networkHere, play } from './play.ts'
 import { isMet, lineOf, rulesOf } from './report.ts'
 import { SCENARIOS } from './scenarios/index.ts'
+import { stored } from './scenarios/stored-objects.ts'
 
 interface ShortRun {
   /** Left out if the scenario has a fixed length, or counts steps. */
@@ -51,6 +53,8 @@ const SHORT_RUNS: Readonly<Record<string, ShortRun>> = {
   // Each kind of fault once, and a restart of each process.
   messages: { steps: STEP_NAMES.length },
   rolling: { steps: 5 },
+  // One round, which has each kind of fault.
+  stored: { seconds: 25 },
   // One deploy. It has a second rule about messages, for the clients that move in time.
   chat: { seconds: 1, timedRules: /no message is missed/ },
   simulated: { seconds: 10 },
@@ -58,7 +62,8 @@ const SHORT_RUNS: Readonly<Record<string, ShortRun>> = {
 }
 
 for (const scenario of SCENARIOS.filter(({ name }) => !PLAYED_ELSEWHERE.includes(name))) {
-  const skip = withoutSerf || (scenario.needsFirewall && withoutNamespaces)
+  const skip =
+    withoutSerf || (scenario.needsFirewall && withoutNamespaces) || (scenario === stored && WITHOUT_POSTGRES)
   test(`meets the rules of the scenario ${scenario.name}`, { skip }, async (t) => {
     assert.ok(scenario.name in SHORT_RUNS, 'a new scenario needs an entry in SHORT_RUNS')
     const { seconds, steps, timedRules } = SHORT_RUNS[scenario.name]

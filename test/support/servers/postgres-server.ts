@@ -38,7 +38,7 @@ function account(): { uid?: number; gid?: number } {
 }
 
 export class PostgresServer {
-  readonly ip = freshIp()
+  readonly ip: string
   readonly port: number
   readonly #folder = mkdtempSync(join(tmpdir(), 'folkmoot-postgres-'))
   readonly #options = { ...account(), cwd: this.#folder }
@@ -47,7 +47,8 @@ export class PostgresServer {
   #databases = 0
   #output = ''
 
-  private constructor(t: Scope, port: number) {
+  private constructor(t: Scope, port: number, ip = freshIp()) {
+    this.ip = ip
     this.port = port
     const { uid, gid } = this.#options
     if (uid !== undefined && gid !== undefined) chownSync(this.#folder, uid, gid)
@@ -57,11 +58,13 @@ export class PostgresServer {
     })
   }
 
-  static async start(t: Scope): Promise<PostgresServer> {
-    const server = new PostgresServer(t, await freePort('127.0.0.1'))
+  /** `bridgeIp`: an address in a network of namespaces, whose machines may then connect. */
+  static async start(t: Scope, bridgeIp?: string): Promise<PostgresServer> {
+    const server = new PostgresServer(t, await freePort(bridgeIp ?? '127.0.0.1'), bridgeIp)
+    const access = bridgeIp === undefined ? ACCESS : `${ACCESS}host all all ${bridgeIp}/24 trust\n`
     const flags = ['-D', 'data', '-U', 'postgres', '-A', 'trust', '-E', 'UTF8', '--no-locale', '--no-sync']
     await promisify(execFile)(programOf('initdb'), flags, server.#options)
-    writeFileSync(join(server.#folder, 'data', 'pg_hba.conf'), ACCESS)
+    writeFileSync(join(server.#folder, 'data', 'pg_hba.conf'), access)
     await server.restart()
     return server
   }
