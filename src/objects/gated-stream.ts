@@ -1,6 +1,7 @@
 /** A stream of an object. It keeps the object open, and each of its parts passes the gate. */
 import { onAbort } from '../util/abort-signals.ts'
 import { DONE, openSource, type Source } from '../util/async-iterable.ts'
+import { throwInStream } from './errors.ts'
 import { detachData, type Gate, snapshotOf } from './gate.ts'
 
 export interface StreamPorts {
@@ -25,7 +26,12 @@ export class GatedStream implements Source {
     this.#listeners = [onAbort(ports.signal, () => this.#end()), ports.gate.onBreak(() => this.#cut())]
   }
 
-  async next(): Promise<IteratorResult<unknown>> {
+  next(): Promise<IteratorResult<unknown>> {
+    const read = this.#read()
+    return this.#ports.acceptChanges === undefined ? read : read.catch(throwInStream)
+  }
+
+  async #read(): Promise<IteratorResult<unknown>> {
     const { gate, acceptChanges } = this.#ports
     gate.assertOpen()
     let read: IteratorResult<unknown>

@@ -261,6 +261,32 @@ describe('stored objects', { skip: WITHOUT_POSTGRES, concurrency: 2 }, () => {
     assert.deepEqual(await balancesAt(url), { a: 20 })
   })
 
+  test('do not call a stream stale whose call has stored a change', async (t) => {
+    const url = await newUrl()
+    const { cluster } = await loggedMember(t)
+    const steps = new EventEmitter()
+    const wallets = objects(cluster, 'wallets', {
+      storage: storageAt(t, url),
+      initial: { balance: 0 },
+      methods: {
+        subscribe(wallet) {
+          const next = once(steps, 'next')
+          wallet.balance -= 1
+          return (async function* () {
+            await next
+            yield --wallet.balance
+          })()
+        },
+      },
+    })
+    const first = outcomeOf(wallets.stream('a').subscribe().next())
+    await eventually('the fee is stored', async () => (await metricOf(cluster, 'writes')) === 1)
+    await sql(url, 'UPDATE folkmoot_objects SET state = state')
+    steps.emit('next')
+    assert.equal(await first, 'unconfirmed')
+    assert.deepEqual(await balancesAt(url), { a: -1 })
+  })
+
   test('work behind PgBouncer, from holders that all find no table', async (t) => {
     const database = await server.database()
     const pooler = await server.pooler(database)
