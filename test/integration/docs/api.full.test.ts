@@ -39,9 +39,9 @@ test('has an example for each everyday call', () => {
   const calls = [...table.matchAll(/^\| [^|]+ \|([^|]+)\|/gm)].flatMap(([, cell]) =>
     [...cell.matchAll(/`([\w.]+)\(/g)].map(([, name]) => name),
   )
-  const entries = clusterPage.split(/^#+ /m)
+  const entries = (clusterPage + textOf('docs/api/objects.md')).split(/^#+ /m)
   const entryOf = (call: string) =>
-    entries.find((entry) => entry.replace(/^cluster\./, '').startsWith(`${call}()`))
+    entries.find((entry) => entry.replace(/^(cluster|Objects)\./, '').startsWith(`${call}()`))
   assert.ok(calls.length > 12, 'the table is read')
   assert.deepEqual(
     calls.filter((call) => !entryOf(call)?.includes('```ts fragment')),
