@@ -65,8 +65,8 @@ export const SECTIONS: readonly Section[] = [
   {
     name: 'wide',
     about: 'every feature beside its cheapest alternative',
-    minutes: 7,
-    uses: ['Redis', 'NATS', 'serf', 'Go'],
+    minutes: 25,
+    uses: ['Redis', 'NATS', 'PostgreSQL', 'serf', 'Go'],
     load: () => import('./sections/wide.ts'),
   },
   {
@@ -188,9 +188,16 @@ export const SECTIONS: readonly Section[] = [
   },
   {
     name: 'objects',
-    about: 'calls and moves of up to a million objects',
-    minutes: 1,
+    about: 'calls, watches, moves and alarms of up to a million objects',
+    minutes: 3,
     load: () => import('./sections/objects.ts'),
+  },
+  {
+    name: 'durable',
+    about: 'stored objects and alarms beside SQL and pg-boss',
+    minutes: 2,
+    needs: ['PostgreSQL'],
+    load: () => import('./sections/durable.ts'),
   },
   {
     name: 'simulated',

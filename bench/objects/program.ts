@@ -1,81 +1,211 @@
-/** One member of the benchmark of objects. It holds counters, or calls them. */
+/** One member of the benchmarks of objects. It holds counters of one kind, or calls them. */
 import type { Cluster } from 'folkmoot'
 import type { Objects } from 'folkmoot/objects'
+import { eventually } from '../../test/support/eventually.ts'
 import { PackedCluster, packed } from '../../test/support/measured/packed.ts'
 import { serveCalls } from '../../test/support/processes/child-process.ts'
 import { heldBytes } from '../../test/support/processes/process-cost.ts'
 import { KEY, WORKERS } from '../wide/values.ts'
+import { AlarmLoad, type AlarmPlan, keyOf, type Load, PATIENT, runLoad, STATE } from './load.ts'
 
-const IN_FLIGHT = 32
-const PATIENT = { timeout: 120_000 }
 const TO_OWNER = { ...WORKERS, ...PATIENT }
+const LIMITS = { ...WORKERS, maxObjects: 2_000_000 }
+const HOUR_MS = 3_600_000
 
-export type Method = 'objects()' | 'requestOwner()'
+export interface MemberSetup {
+  nodeName: string
+  seeds: string[]
+  role: 'holder' | 'caller'
+  /** The holder's kind with methods, which the previous release lacks. `reminders` close after a second. */
+  kind?: 'methods' | 'stored' | 'alarms' | 'reminders' | undefined
+  isReady?: boolean
+  /** The URL of the storage. */
+  database?: string
+}
 
+interface Counter {
+  count: number
+  dueAt?: number | undefined
+}
+
+const METHODS = {
+  add: (counter: Counter, amount: number) => (counter.count += amount),
+  read: (counter: Counter) => counter.count,
+  set(counter: Counter, dueAt: number): void {
+    counter.dueAt = dueAt
+  },
+}
+
+const alarms = new AlarmLoad()
+/** The latest result of each watcher. */
+const watched: number[] = []
 let cluster: Cluster
-let counters: Objects
+let counters: Objects<typeof METHODS>
+/** The kind with `open` and `handle`. */
+let handled: Objects
 let opened = 0
+let alarmsRun = 0
+let failures = 0
 let onOpened = (): void => undefined
 
-/** Both methods increment a counter, and respond with it. */
-function hold(objects: typeof import('folkmoot/objects').objects): Objects {
-  const counts = new Map<string, { count: number }>()
+/** Each adds its argument to a counter, and responds with it. */
+const CALLS = {
+  'a method': (key: string) => counters.get(key, PATIENT).add(1),
+  'request()': async (key: string) => (await handled.request(key, { amount: 1 }, PATIENT)).json(),
+  'requestOwner()': async (key: string) =>
+    (await cluster.requestOwner(key, 'count', { key, amount: 1 }, TO_OWNER)).json(),
+}
+
+export type Call = keyof typeof CALLS
+
+function serveOwnedCounts(): void {
+  const counts = new Map<string, Counter>()
   cluster.subscribe('count', (message) => {
-    const key = message.text()
+    const { key, amount } = message.json<{ key: string; amount: number }>()
     const counter = counts.get(key) ?? { count: 0 }
     counts.set(key, counter)
-    return ++counter.count
+    return METHODS.add(counter, amount)
   })
-  return objects<{ count: number }, number>(cluster, 'counters', {
-    ...WORKERS,
+}
+
+async function storageOf(url: string) {
+  const [{ postgres }, { poolOf }] = await Promise.all([packed('postgres'), import('./statements.ts')])
+  return postgres(poolOf(url)).storage
+}
+
+async function holdHandled(): Promise<void> {
+  handled = (await packed('objects')).objects<Counter, number>(cluster, 'handled', {
+    ...LIMITS,
     open({ state = 0 }) {
       opened += 1
       onOpened()
       return { count: state }
     },
-    handle: (counter) => ++counter.count,
+    handle: (counter, message) => METHODS.add(counter, message.json<{ amount: number }>().amount),
     keep: ({ count }) => count,
     idleTimeout: Number.POSITIVE_INFINITY,
-    maxObjects: 2_000_000,
   })
 }
 
+async function holdCounters({ kind, database }: MemberSetup): Promise<void> {
+  const storage = database === undefined ? undefined : await storageOf(database)
+  const initial: Counter = kind === 'stored' ? STATE : { count: 0 }
+  const alarmAt = (counter: Counter) => counter.dueAt
+  counters = (await packed('objects')).objects(cluster, 'counters', {
+    ...LIMITS,
+    initial,
+    methods: METHODS,
+    storage,
+    ...(kind === 'alarms' && { alarmAt, alarm: endAlarm }),
+    ...(kind === 'reminders' && { alarmAt, alarm: postponeAlarm, idleTimeout: 1_000 }),
+  })
+}
+
+function endAlarm(counter: Counter): void {
+  alarms.onDue(counter.dueAt ?? 0)
+  counter.dueAt = undefined
+}
+
+function postponeAlarm(counter: Counter): void {
+  alarmsRun += 1
+  counter.count += 1
+  counter.dueAt = Date.now() + HOUR_MS
+}
+
+async function follow(watcher: number, key: string): Promise<void> {
+  try {
+    for await (const count of counters.watch(key).read()) {
+      if (count < watched[watcher]) failures += 1
+      watched[watcher] = count
+    }
+  } finally {
+    failures += 1
+  }
+}
+
+function until(what: string, condition: () => boolean): Promise<unknown> {
+  return eventually(what, condition, { within: PATIENT.timeout, every: 10 })
+}
+
 const functions = {
-  async start(nodeName: string, role: 'holder' | 'caller', seeds: string[], ready: boolean): Promise<string> {
-    const { objects } = await packed('objects')
+  async start(setup: MemberSetup): Promise<string> {
+    const { nodeName, seeds, role, isReady: ready = true } = setup
     const tags = role === 'holder' ? WORKERS.tags : {}
-    const bind = '127.0.0.1:0'
-    cluster = await PackedCluster.create({ nodeName, bind, seeds, tags, ready, encryptionKeys: [KEY] })
-    counters = role === 'holder' ? hold(objects) : objects(cluster, 'counters', WORKERS)
+    cluster = await PackedCluster.create({
+      nodeName,
+      bind: '127.0.0.1:0',
+      seeds,
+      tags,
+      ready,
+      encryptionKeys: [KEY],
+    })
+    if (role === 'holder') {
+      serveOwnedCounts()
+      await holdHandled()
+      if (setup.kind !== undefined) await holdCounters(setup)
+    } else {
+      const { objects } = await packed('objects')
+      handled = objects(cluster, 'handled', WORKERS)
+      counters = objects<typeof counters>(cluster, 'counters', WORKERS)
+    }
     return `127.0.0.1:${cluster.localMember().port}`
   },
 
-  /** Makes `count` calls, which cycle through so many keys. */
-  async call(method: Method, count: number, keys: number): Promise<void> {
-    let next = 0
-    const callInTurn = async (): Promise<void> => {
-      while (next < count) {
-        const key = `user ${next++ % keys}`
-        const reply = await (method === 'objects()'
-          ? counters.request(key, 'add', PATIENT)
-          : cluster.requestOwner(key, 'count', key, TO_OWNER))
-        reply.json()
-      }
+  call: (call: Call, load: Load): Promise<number> => runLoad(load, CALLS[call]),
+
+  alarms: (plan: AlarmPlan): Promise<number[]> =>
+    alarms.run(plan, (key, dueAt) => counters.get(key, PATIENT).set(dueAt)),
+
+  /** Sets alarms that are due at once. Resolves when all have run here, and their objects have closed. */
+  async remind(load: Load): Promise<void> {
+    const expected = alarmsRun + load.keys
+    await runLoad(load, (key) => counters.get(key, PATIENT).set(Date.now()))
+    await until('all alarms have run', () => alarmsRun >= expected)
+    await eventually('all objects have closed', async () => (await gauge('open')) === 0, {
+      within: PATIENT.timeout,
+    })
+  },
+
+  /** The watchers cycle through the keys. */
+  watch(watchers: number, keys: number): void {
+    for (let watcher = 0; watcher < watchers; watcher++) {
+      watched[watcher] = -1
+      follow(watcher, keyOf(watcher % keys)).catch(console.error)
     }
-    await Promise.all(Array.from({ length: IN_FLIGHT }, callInTurn))
+  },
+
+  /** Resolves when every watcher shows this count, with the loops that have ended or stepped back so far. */
+  async awaitWatchers(count: number): Promise<number> {
+    await until(`all watchers show ${count}`, () => failures > 0 || watched.every((one) => one === count))
+    return failures
   },
 
   heldBytes: (): number => heldBytes(() => globalThis.gc?.()),
 
-  /** Becomes ready, and resolves when it has opened so many objects. */
-  async take(count: number): Promise<void> {
-    void cluster.setReady()
+  gauge,
+
+  setReady: (): Promise<unknown> => cluster.setReady(),
+
+  /** Resolves when it has opened so many objects. */
+  async awaitOpened(count: number): Promise<void> {
     await new Promise<void>((resolve) => {
-      onOpened = () => void (opened === count && resolve())
+      onOpened = () => void (opened >= count && resolve())
+      onOpened()
     })
   },
 
-  drain: async (): Promise<string> => (await cluster.drain({ deadline: PATIENT.timeout })).how,
+  async drain(): Promise<void> {
+    const { how } = await cluster.drain({ deadline: PATIENT.timeout })
+    if (how !== 'done') throw new Error(`the drain has ended as ${how}`)
+  },
+
+  shutdown: (): Promise<void> => cluster.shutdown(),
+}
+
+async function gauge(name: 'open' | 'kept'): Promise<number> {
+  const metric = (await cluster.metrics()).find((one) => one.name === `folkmoot.objects.${name}`)
+  if (metric?.type !== 'gauge') throw new Error(`there is no gauge of ${name} objects`)
+  return metric.values.reduce((sum, { value }) => sum + value, 0)
 }
 
 export type ObjectsFunctions = typeof functions

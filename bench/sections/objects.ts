@@ -1,114 +1,215 @@
-/** What a call of an object costs beside `requestOwner()`, and the memory and the moves of many objects. */
-import { type ChildProcess, fork } from 'node:child_process'
-import { Calls, kill, killAtExit } from '../../test/support/processes/child-process.ts'
-import { cpuOf } from '../../test/support/processes/process-cost.ts'
+/** Objects in memory: what a call costs, watches through a deploy, and the memory and the moves of many objects. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Context, SectionResult, Table } from '../../test/support/report/report.ts'
-import { median, ratios } from '../../test/support/report/statistics.ts'
+import { formatNumber, median, ratios } from '../../test/support/report/statistics.ts'
 import { checkNames } from '../../test/support/usage.ts'
-import type { Method, ObjectsFunctions } from '../objects/program.ts'
-import { Schedule } from '../schedule.ts'
+import { type Build, Fleet, type Member, withFleet } from '../objects/fleet.ts'
+import type { Load } from '../objects/load.ts'
+import type { Call } from '../objects/program.ts'
+import { Schedule, samplesOf } from '../schedule.ts'
 
 const PLANS = {
-  quick: { calls: 500, rounds: 1, counts: [1_000] },
-  full: { calls: 40_000, rounds: 9, counts: [10_000, 100_000, 1_000_000] },
+  quick: { calls: 500, warmUps: 1, rounds: 1, counts: [1_000], watchedKeys: 100, crowd: 10, idleMs: 100 },
+  full: {
+    calls: 3_000,
+    warmUps: 25,
+    rounds: 45,
+    counts: [10_000, 100_000, 1_000_000],
+    watchedKeys: 10_000,
+    crowd: 1_000,
+    idleMs: 1_000,
+  },
 }
-const ROWS = { calls: true, moves: true }
 const CALLED_KEYS = 1_000
-const WARM_UP_ROUNDS = 2
+const IN_FLIGHT = 32
+const CALLS: readonly Call[] = ['a method', 'request()', 'requestOwner()']
+const WATCHED_HOLDERS = 2
 
-/** Members that join the first one. */
-class Fleet {
-  readonly #children: ChildProcess[] = []
-  #seeds: string[] = []
+type Plan = (typeof PLANS)['full']
+type Row = Table['rows'][number]
 
-  get cpuMicroseconds(): number {
-    return this.#children.reduce((sum, { pid = 0 }) => sum + cpuOf(pid), 0)
-  }
-
-  async add(role: 'holder' | 'caller', isReady = true): Promise<Calls<ObjectsFunctions>> {
-    const child = fork(new URL('../objects/program.js', import.meta.url), {
-      execArgv: ['--expose-gc'],
-      serialization: 'advanced',
-    })
-    killAtExit(child)
-    const name = `${role}-${this.#children.push(child)}`
-    const member = new Calls<ObjectsFunctions>(child, name)
-    await member.ready
-    this.#seeds = [await member.call('start', name, role, this.#seeds, isReady)]
-    return member
-  }
-
-  async stop(): Promise<void> {
-    await Promise.all(this.#children.map(kill))
-  }
+interface Way {
+  label: string
+  call: Call
+  fleet: Fleet
+  caller: Member
 }
 
-async function callTable(calls: number, rounds: number): Promise<Table> {
-  const fleet = new Fleet()
-  await fleet.add('holder')
-  await fleet.add('holder')
-  const caller = await fleet.add('caller')
-  const turn = async ({ method }: { method: Method }): Promise<number> => {
+const loadOf = (maxCalls: number, keys = maxCalls): Load => ({ inFlight: IN_FLIGHT, keys, maxCalls })
+const buildsOf = ({ withRelease }: Context): Build[] =>
+  withRelease ? ['Folkmoot', 'previous'] : ['Folkmoot']
+
+async function callTable({ calls, warmUps, rounds }: Plan, context: Context): Promise<Table> {
+  const fleets = { Folkmoot: new Fleet(), previous: new Fleet('previous') }
+  const turn = async ({ fleet, caller, call }: Way): Promise<number> => {
     const before = fleet.cpuMicroseconds
-    await caller.call('call', method, calls, CALLED_KEYS)
+    await caller.call('call', call, loadOf(calls, CALLED_KEYS))
     return (fleet.cpuMicroseconds - before) / calls
   }
-  const schedule = new Schedule<{ method: Method }>([{ method: 'objects()' }, { method: 'requestOwner()' }])
-  await schedule.run(WARM_UP_ROUNDS, turn)
-  const [ours, owner] = await schedule.run(rounds, turn)
-  await fleet.stop()
-  return {
-    title: 'CPU time of a call',
-    rows: [
-      {
-        call: 'add to a counter',
-        'objects(), µs': median(ours.samples),
-        'requestOwner(), µs': median(owner.samples),
-        ratio: ratios(ours.samples, owner.samples),
-      },
-    ],
-    note: 'The CPU time counts all three processes. The ratio is that of each round.',
+  try {
+    const entrants: Way[] = []
+    for (const build of buildsOf(context)) {
+      const [fleet, isOwn] = [fleets[build], build === 'Folkmoot']
+      await fleet.add({ role: 'holder', kind: isOwn ? 'methods' : undefined })
+      const caller = await fleet.add({ role: 'caller' })
+      for (const call of CALLS.slice(isOwn ? 0 : 1))
+        entrants.push({ label: isOwn ? call : `${call} of previous`, call, fleet, caller })
+    }
+    const schedule = new Schedule(entrants)
+    await schedule.run(warmUps, turn)
+    const measured = await schedule.run(context.tries ?? rounds, turn)
+    return {
+      title: 'CPU time of a call',
+      rows: measured.map(({ label, samples }) => ({
+        call: label,
+        µs: median(samples),
+        'ratio to request()': ratios(samples, samplesOf(measured, 'request()')),
+      })),
+      note: `One process calls ${CALLED_KEYS} keys in another, and the CPU time counts both. A method has \`initial\`, and \`request()\` has \`open\` and \`handle\`. The ratio is that of each round.`,
+    }
+  } finally {
+    await Promise.all(Object.values(fleets).map((fleet) => fleet.stop()))
   }
 }
 
-async function moveRow(count: number): Promise<Table['rows'][number]> {
-  const fleet = new Fleet()
-  const first = await fleet.add('holder')
+/** Each holder is replaced while every key changes once. */
+async function watchRow(fleet: Fleet, watchers: number, keys: number): Promise<Row> {
+  const addHolder = () => fleet.add({ role: 'holder', kind: 'methods' })
+  const holders: Member[] = []
+  while (holders.length < WATCHED_HOLDERS) holders.push(await addHolder())
+  const caller = await fleet.add({ role: 'caller' })
+  let count = 0
+  const changeAll = async (): Promise<number> => {
+    await caller.call('call', 'a method', loadOf(keys))
+    return caller.call('awaitWatchers', ++count)
+  }
+  await caller.call('watch', watchers, keys)
+  await caller.call('awaitWatchers', count)
+  const before = fleet.cpuMicroseconds
+  await changeAll()
+  const cpu = fleet.cpuMicroseconds - before
+  const drainsMs: number[] = []
+  for (const holder of holders) {
+    await addHolder()
+    const startedAt = performance.now()
+    await Promise.all([
+      holder.call('drain').then(() => drainsMs.push(performance.now() - startedAt)),
+      changeAll(),
+    ])
+    await holder.call('shutdown')
+    await fleet.remove(holder)
+  }
+  return {
+    watchers,
+    keys,
+    'first change, µs for each watcher': cpu / watchers,
+    'longest drain, ms': Math.max(...drainsMs),
+    failures: await changeAll(),
+  }
+}
+
+async function watchTable({ watchedKeys, crowd }: Plan): Promise<Table> {
+  return {
+    title: 'Watches through a deploy',
+    rows: [
+      await withFleet((fleet) => watchRow(fleet, watchedKeys, watchedKeys)),
+      await withFleet((fleet) => watchRow(fleet, crowd, 1)),
+    ],
+    note: `All ${WATCHED_HOLDERS} holders are replaced. Every key changes before, during each drain, and afterwards, and every watcher must then show its count. A failure is a loop that has ended or stepped back. A failed call ends the benchmark.`,
+  }
+}
+
+async function moveRow(fleet: Fleet, count: number): Promise<Row> {
+  const first = await fleet.add({ role: 'holder' })
   // The first calls compile code, which is no cost of an object.
-  await first.call('call', 'objects()', CALLED_KEYS, 1)
+  await first.call('call', 'request()', loadOf(CALLED_KEYS, 1))
   const emptyBytes = await first.call('heldBytes')
-  await first.call('call', 'objects()', count, count)
+  await first.call('call', 'request()', loadOf(count))
   const bytes = (await first.call('heldBytes')) - emptyBytes
-  const second = await fleet.add('holder', false)
-  await second.call('call', 'objects()', 1, 1)
-  const startedAt = performance.now()
-  const [moveMs, how] = await Promise.all([
-    second.call('take', count).then(() => performance.now() - startedAt),
+  const second = await fleet.add({ role: 'holder', isReady: false })
+  await second.call('call', 'request()', loadOf(1))
+  const [startedAt, before] = [performance.now(), fleet.cpuMicroseconds]
+  const [moveMs] = await Promise.all([
+    second.call('awaitOpened', count).then(() => performance.now() - startedAt),
+    second.call('setReady'),
     first.call('drain'),
   ])
-  await fleet.stop()
-  if (how !== 'done') throw new Error(`the drain with ${count} objects has ended as ${how}`)
-  return { objects: count.toLocaleString('en'), 'bytes for each': bytes / count, 'move, ms': moveMs }
+  return {
+    'bytes for each': bytes / count,
+    'move, ms': moveMs,
+    'move, µs for each': (fleet.cpuMicroseconds - before) / count,
+  }
 }
 
-export async function run({ size, rows, tries, log }: Context): Promise<SectionResult> {
-  checkNames('--rows', rows, ROWS)
-  const { calls, rounds, counts } = PLANS[size]
-  const tables: Table[] = []
-  if (rows?.includes('calls') ?? true) tables.push(await callTable(calls, tries ?? rounds))
-  if (rows?.includes('moves') ?? true) {
-    const moves: Table['rows'] = []
-    for (const count of counts) {
-      log(`${count} objects`)
-      moves.push(await moveRow(count))
+async function moveTable({ counts }: Plan, context: Context): Promise<Table> {
+  const rows: Row[] = []
+  for (const count of counts)
+    for (const build of buildsOf(context)) {
+      context.log(`${count} objects of ${build}`)
+      rows.push({ objects: count, build, ...(await withFleet((fleet) => moveRow(fleet, count), build)) })
     }
-    const note =
-      'The bytes include the counter and its key. A move lasts from the start of a drain until a second holder has opened all objects.'
-    tables.push({ title: 'Idle objects, and their move in a drain', rows: moves, note })
+  const note =
+    'The bytes include the counter and its key. A move lasts from the start of a drain until a second holder has opened all objects. The µs are CPU time.'
+  return { title: 'Idle objects, and their move in a drain', rows, note }
+}
+
+async function alarmRow(fleet: Fleet, count: number, idleMs: number, log: Context['log']): Promise<Row> {
+  const cpuOf = async (work: () => Promise<unknown>): Promise<number> => {
+    const before = fleet.cpuMicroseconds
+    await work()
+    return fleet.cpuMicroseconds - before
   }
+  const first = await fleet.add({ role: 'holder', kind: 'reminders' })
+  await first.call('remind', { ...loadOf(CALLED_KEYS), firstKey: count })
+  const emptyBytes = await first.call('heldBytes')
+  const setting = await cpuOf(() => first.call('remind', loadOf(count)))
+  const bytes = (await first.call('heldBytes')) - emptyBytes
+  // The collector sweeps in the background after that count.
+  await sleep(idleMs)
+  const idle = await cpuOf(() => sleep(idleMs))
+  const row = {
+    states: count,
+    'bytes for each': bytes / count,
+    'set and run, µs for each': setting / count,
+    'idle, ms a second': idle / idleMs,
+  }
+  // On a busy machine, the largest drain can miss its deadline.
+  log(
+    Object.entries(row)
+      .map(([name, value]) => `${name}: ${formatNumber(value)}`)
+      .join('; '),
+  )
+  const second = await fleet.add({ role: 'holder', kind: 'reminders', isReady: false })
+  await second.call('setReady')
+  const moving = await cpuOf(() => first.call('drain'))
+  const arrived = (await second.call('gauge', 'kept')) + (await second.call('gauge', 'open'))
+  if (arrived !== count + CALLED_KEYS)
+    throw new Error(`${arrived} of ${count + CALLED_KEYS} states have moved`)
+  log(`move, µs for each: ${formatNumber(moving / count)}`)
+  return { ...row, 'move, µs for each': moving / count }
+}
+
+async function alarmTable({ counts, idleMs }: Plan, { log }: Context): Promise<Table> {
+  const rows: Row[] = []
+  for (const count of counts) {
+    log(`${count} states with alarms`)
+    rows.push(await withFleet((fleet) => alarmRow(fleet, count, idleMs, log)))
+  }
+  const note =
+    'A call sets an alarm that is due at once, and the alarm sets the next for an hour later. The objects then close, and their states move in a drain. All times are CPU time.'
+  return { title: 'States with alarms', rows, note }
+}
+
+const ROWS = { calls: callTable, watches: watchTable, moves: moveTable, alarms: alarmTable }
+
+export async function run(context: Context): Promise<SectionResult> {
+  checkNames('--rows', context.rows, ROWS)
+  const tables: Table[] = []
+  for (const [row, tableOf] of Object.entries(ROWS))
+    if (context.rows?.includes(row) ?? true) tables.push(await tableOf(PLANS[context.size], context))
   return {
     title: 'Objects',
-    method: `Each object is a counter, and all members have keys. One process calls ${CALLED_KEYS} keys at two holders, with 32 calls in flight.`,
+    method: `Each object is a counter in memory, and all members have keys. Up to ${IN_FLIGHT} calls are in flight.`,
     tables,
     plots: [],
   }

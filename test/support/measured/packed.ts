@@ -28,6 +28,7 @@ interface Modules {
   msgpack: typeof import('folkmoot/msgpack')
   objects: typeof import('folkmoot/objects')
   opentelemetry: typeof import('folkmoot/opentelemetry')
+  postgres: typeof import('folkmoot/postgres')
   presence: typeof import('folkmoot/presence')
   'socket.io': typeof import('folkmoot/socket.io')
   'metrics/prometheus': typeof import('folkmoot/metrics/prometheus')
