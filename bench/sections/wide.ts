@@ -1,5 +1,4 @@
 /** Each feature through each interface, beside the cheapest of its alternatives. */
-import { cpuByThread } from '../../test/support/processes/process-cost.ts'
 import { PREVIOUS_RELEASE } from '../../test/support/released.ts'
 import type { Context, SectionResult } from '../../test/support/report/report.ts'
 import { formatCell } from '../../test/support/report/statistics.ts'
@@ -8,17 +7,20 @@ import { REQUIREMENTS, type Requirement } from '../requirements.ts'
 import { type Entrant, entrantsOf, Schedule } from '../schedule.ts'
 import { type Fleet, startFleet } from '../wide/fleet.ts'
 import type { SystemName } from '../wide/program.ts'
-import { type Peer, ROWS, type Row } from '../wide/rows.ts'
+import { hasFloor, hasMethods, isUnlike, ROWS, type Row } from '../wide/rows.ts'
 import { Servers, START_ROWS, type StartRow } from '../wide/starts.ts'
-import { cellsOf, type Measured, type Sample, tablesOf } from '../wide/table.ts'
+import { cellsOf, type Measured, tablesOf } from '../wide/table.ts'
+import { measureTurn, warmUp } from '../wide/turns.ts'
 
 /** Each system, and what it needs besides Node.js. */
 const SYSTEMS: Readonly<Record<SystemName, Requirement | undefined>> = {
   Folkmoot: undefined,
   previous: undefined,
+  floor: undefined,
   HTTPS: undefined,
   NATS: 'NATS',
   Redis: 'Redis',
+  PostgreSQL: 'PostgreSQL',
   'Serf-agent': 'serf',
   'Serf-library': 'Go',
   hashring: undefined,
@@ -26,33 +28,7 @@ const SYSTEMS: Readonly<Record<SystemName, Requirement | undefined>> = {
   'prom-client': undefined,
 }
 
-/** A turn lasts for an amount of CPU time, so that a busy machine does not shorten the warm-up. */
-const TURN_CPU_MS = { saturated: 160, local: 50, paced: 25 }
-const STEP_MS = 50
-/** An operation that mostly waits gets less CPU time. */
-const MAX_TURN_MS = 1_000
-/** The first turns of new processes, and of rows with a pace, run without pauses. */
-const FIRST_WARM_UPS = 3
-
-/** Returns a function for the CPU time since this call. A thread that ends meanwhile does not lower it. */
-function cpuMeter(pids: readonly number[]): () => number {
-  const read = () => pids.flatMap((pid) => [...cpuByThread(pid)])
-  const before = new Map(read())
-  return () => read().reduce((sum, [thread, time]) => sum + time - (before.get(thread) ?? 0), 0)
-}
-
-async function turnOf(fleet: Fleet, row: Row, isWarmUp: boolean, size: Context['size']): Promise<Sample> {
-  const isPaced = row.pauseMs !== undefined && !isWarmUp
-  const cpuMs = TURN_CPU_MS[row.kind === 'local' ? 'local' : isPaced ? 'paced' : 'saturated']
-  const [cpu, startedAt] = [cpuMeter(fleet.pids), performance.now()]
-  let operations = 0
-  do operations += await fleet.run(isPaced ? 3 * STEP_MS : STEP_MS, isWarmUp)
-  while (size === 'full' && cpu() < 1_000 * cpuMs && performance.now() - startedAt < MAX_TURN_MS)
-  return {
-    cpu: cpu() / operations,
-    elapsed: (1_000 * (performance.now() - startedAt)) / operations,
-  }
-}
+const ROUNDS = { quick: 1, warm: 13, starts: 3 }
 
 class WideRun {
   readonly measured: Measured[] = []
@@ -63,8 +39,13 @@ class WideRun {
   constructor(context: Context) {
     const { size, tries, systems, withRelease } = context
     this.#context = context
-    this.#rounds = tries ?? (size === 'quick' ? 1 : 3)
-    const all: SystemName[] = ['Folkmoot', 'previous', ...new Set(ROWS.flatMap(({ peers }) => peers))]
+    this.#rounds = tries ?? ROUNDS[size === 'quick' ? 'quick' : 'warm']
+    const all: SystemName[] = [
+      'Folkmoot',
+      'previous',
+      'floor',
+      ...new Set(ROWS.flatMap(({ peers }) => peers)),
+    ]
     this.#systems = all.filter((name) => {
       const need = SYSTEMS[name]
       const isChosen = systems?.includes(name) ?? (withRelease === true || name !== 'previous')
@@ -75,7 +56,7 @@ class WideRun {
   get result(): SectionResult {
     return {
       title: 'Every feature beside its cheapest alternative',
-      method: `Folkmoot has encryption keys, and the alternatives use TLS or the same key. The systems take turns in a rotating order, first to warm up and then for ${this.#rounds} short rounds, so trust a ratio to about a quarter. \`previous\` is ${process.env.BASELINE ?? PREVIOUS_RELEASE}.`,
+      method: `Folkmoot has encryption keys, and the alternatives use TLS or the same key. The systems take turns in a rotating order, first until each process is warm, and then for ${this.#rounds} short rounds. Handlers are \`async\`, unless the row says otherwise. The floor is a bare socket with the same cipher and codec. \`previous\` is ${process.env.BASELINE ?? PREVIOUS_RELEASE}.`,
       tables: tablesOf(this.measured),
       plots: [],
     }
@@ -88,22 +69,19 @@ class WideRun {
     try {
       for (const row of rows) {
         const entrants = []
-        for (const { system, label } of this.#entrantsOf(row.peers)) {
-          const isCold = !fleets.has(label) || row.pauseMs !== undefined
+        for (const { system, label } of this.#entrantsOf(systemsOf(row))) {
+          const isFirstRow = !fleets.has(label)
           const fleet = fleets.get(label) ?? (await startFleet(system, row))
           fleets.set(label, fleet)
           await fleet.prepare(row)
-          entrants.push({ label, fleet, isCold })
+          entrants.push({ label, fleet, isFirstRow })
         }
         const schedule = new Schedule(entrants)
-        if (size === 'full') {
-          await schedule.run(
-            FIRST_WARM_UPS,
-            async ({ fleet, isCold }) => isCold && turnOf(fleet, row, true, size),
-          )
-          await schedule.run(2, ({ fleet }, round) => turnOf(fleet, row, round === 0, size))
-        }
-        this.#add(row.name, await schedule.run(this.#rounds, ({ fleet }) => turnOf(fleet, row, false, size)))
+        if (size === 'full') await warmUp(schedule, row)
+        const systems = await schedule.run(this.#rounds, ({ fleet }) =>
+          measureTurn(fleet, row, size === 'quick'),
+        )
+        this.#add({ name: row.name, isUnlike: isUnlike(row), systems })
       }
     } finally {
       await Promise.all([...fleets.values()].map((fleet) => fleet.stop()))
@@ -114,26 +92,35 @@ class WideRun {
     const servers = new Servers()
     try {
       for (const { name, peers, sample } of rows) {
-        const schedule = new Schedule(this.#entrantsOf(peers))
-        this.#add(name, await schedule.run(this.#rounds, ({ system }) => sample(system, servers)))
+        const schedule = new Schedule(this.#entrantsOf(['Folkmoot', 'previous', ...peers]))
+        const rounds = this.#context.tries ?? Math.min(this.#rounds, ROUNDS.starts)
+        const systems = await schedule.run(rounds, ({ system }) => sample(system, servers))
+        this.#add({ name, isUnlike: true, systems })
       }
     } finally {
       await servers.stop()
     }
   }
 
-  #entrantsOf(peers: readonly Peer[]): Entrant<SystemName>[] {
-    const systems = this.#systems.filter(
-      (one) => one === 'Folkmoot' || one === 'previous' || peers.includes(one),
+  #entrantsOf(wanted: readonly SystemName[]): Entrant<SystemName>[] {
+    return entrantsOf(
+      this.#systems.filter((one) => wanted.includes(one)),
+      this.#context.twice,
     )
-    return entrantsOf(systems, this.#context.twice)
   }
 
-  #add(name: string, systems: Measured['systems']): void {
-    this.measured.push({ name, systems })
-    this.#context.log(Object.values(cellsOf({ name, systems })).map(formatCell).join(' | '))
+  #add(row: Measured): void {
+    this.measured.push(row)
+    this.#context.log(Object.values(cellsOf(row)).map(formatCell).join(' | '))
     this.#context.keep?.(this.result)
   }
+}
+
+function systemsOf(row: Row): SystemName[] {
+  const systems: SystemName[] = ['Folkmoot', ...row.peers]
+  if (!hasMethods(row)) systems.push('previous')
+  if (hasFloor(row)) systems.push('floor')
+  return systems
 }
 
 /** A word selects the group of that name, or else the rows whose names contain it. Commas separate the words. */
@@ -158,7 +145,9 @@ export async function run(context: Context): Promise<SectionResult> {
   }
   checkNames('--systems', context.systems, SYSTEMS)
   const wide = new WideRun(context)
-  const rows = chosen(ROWS, context.rows)
+  const rows = chosen(ROWS, context.rows).filter(
+    ({ layout }) => layout !== 'stored' || REQUIREMENTS.PostgreSQL.isMet(),
+  )
   for (const group of new Set(rows.map(({ group }) => group)))
     await wide.measureGroup(rows.filter((row) => row.group === group))
   await wide.measureStarts(chosen(START_ROWS, context.rows))

@@ -9,6 +9,7 @@ import { Calls, isRunning, kill, killAtExit } from '../../test/support/processes
 import { createCertificate } from '../../test/support/servers/certificates.ts'
 import { TIMEOUT_MS } from '../messaging/clients/client.ts'
 import { previousLibrary } from '../messaging/system.ts'
+import { Database } from '../objects/database.ts'
 import type { SystemName, WideFunctions } from './program.ts'
 import type { Row } from './rows.ts'
 import { KEY } from './values.ts'
@@ -16,6 +17,10 @@ import { KEY } from './values.ts'
 export interface Fleet {
   /** The processes whose CPU time counts. */
   readonly pids: readonly number[]
+  /** Those of them in which V8 compiles the measured code. */
+  readonly programPids: readonly number[]
+  /** Its CPU time counts too. */
+  readonly database?: Database | undefined
   prepare(row: Row): Promise<void>
   /** Works on the prepared row for about this long, and returns the number of operations. */
   run(durationMs: number, isWarmUp: boolean): Promise<number>
@@ -53,6 +58,7 @@ async function end(child: ChildProcess): Promise<void> {
 async function startPrograms(system: SystemName, { layout, processes }: Row): Promise<Fleet> {
   const brokerName = BROKERS[system]
   const broker = brokerName && (await startBroker(brokerName))
+  const database = layout === 'stored' ? await Database.start() : undefined
   const isShared = layout === 'shared' && (system === 'Folkmoot' || system === 'previous')
   const order = isShared ? SHARED_ORDER : Array.from({ length: processes }, (_, i) => i)
   const children = order.map(() => forkProgram(system))
@@ -62,6 +68,7 @@ async function startPrograms(system: SystemName, { layout, processes }: Row): Pr
     layout,
     fleetId: randomUUID().slice(0, 8),
     brokerPort: broker?.port ?? 0,
+    database: database?.url,
     certificate: createCertificate('wide'),
   }
   const opened: Awaited<ReturnType<WideFunctions['open']>>[] = []
@@ -73,6 +80,8 @@ async function startPrograms(system: SystemName, { layout, processes }: Row): Pr
   const ports = opened.map(({ port }) => port)
   return {
     pids: [...children, ...opened, broker?.child].flatMap((one) => one?.pid ?? []),
+    programPids: children.flatMap(({ pid }) => pid ?? []),
+    database,
     async prepare(row) {
       const receivers = row.via === 'self' ? [sender] : row.via === 'query-all' ? programs : others
       await Promise.all(receivers.map((one) => one.call('receive', row, opened[0].progressPort)))
@@ -82,6 +91,7 @@ async function startPrograms(system: SystemName, { layout, processes }: Row): Pr
     async stop() {
       await Promise.all(children.map(end))
       if (broker) await kill(broker.child)
+      await database?.stop()
     },
   }
 }
@@ -106,6 +116,7 @@ async function startSerfLibrary(first: Row): Promise<Fleet> {
   }
   return {
     pids: members.map(({ pid }) => pid),
+    programPids: [],
     async prepare(next) {
       row = next
     },

@@ -9,7 +9,7 @@ import type { Layout, Peer, Row } from './rows.ts'
 import type { Endpoint, Open, Operation, Setup } from './systems/system.ts'
 import { payloadOf, type Value } from './values.ts'
 
-export type SystemName = 'Folkmoot' | 'previous' | Peer
+export type SystemName = 'Folkmoot' | 'previous' | 'floor' | Peer
 
 async function openerOf(system: SystemName, layout: Layout): Promise<Open> {
   const isOwn = system === 'Folkmoot' || system === 'previous'
@@ -17,6 +17,8 @@ async function openerOf(system: SystemName, layout: Layout): Promise<Open> {
   if (layout === 'agents')
     return (await import('./systems/agents.ts')).besideAgent(isOwn ? 'Folkmoot' : 'Serf')
   if (layout === 'traced') await (await import('./systems/plumbing.ts')).startTracing()
+  if (system === 'floor') return (await import('./systems/floor.ts')).open
+  if (system === 'PostgreSQL') return (await import('./systems/postgres.ts')).open
   if (system === 'HTTPS') return (await import('./systems/https.ts')).open
   if (system === 'NATS') return (await import('./systems/nats.ts')).open
   if (system === 'Redis') return (await import('./systems/redis.ts')).open
@@ -124,7 +126,9 @@ const functions = {
   },
 
   async prepare(row: Row, ports: readonly number[]): Promise<void> {
-    const operation = await (row.kind === 'message' ? endpoint.publisher?.(row) : endpoint.caller(row, ports))
+    const operation = await (row.kind === 'message'
+      ? endpoint.publisher?.(row, ports)
+      : endpoint.caller(row, ports))
     if (operation === undefined) throw new Error(`the system has no messages for the row ${row.name}`)
     receivedBy.clear()
     sender = new Sender(row, operation)

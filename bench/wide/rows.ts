@@ -4,6 +4,7 @@ export type Peer =
   | 'HTTPS'
   | 'NATS'
   | 'Redis'
+  | 'PostgreSQL'
   | 'Serf-agent'
   | 'Serf-library'
   | 'hashring'
@@ -14,7 +15,7 @@ export type Peer =
 export type Format = 'bytes' | 'letter' | 'text' | 'accents' | 'json' | 'typed' | 'msgpack'
 
 /** How the processes of a group are set up. */
-export type Layout = 'plain' | 'traced' | 'shared' | 'socket.io' | 'agents' | 'local'
+export type Layout = 'plain' | 'traced' | 'shared' | 'stored' | 'socket.io' | 'agents' | 'local'
 
 type CallVia =
   | 'owner'
@@ -22,12 +23,14 @@ type CallVia =
   | 'self'
   | 'handle'
   | 'objects'
+  | 'method'
+  | 'watch'
   | 'churn'
   | 'query'
   | 'query-all'
   | 'fetch'
   | 'members'
-type MessageVia = 'subject' | 'tags' | 'iterator' | 'event' | 'presence'
+type MessageVia = 'subject' | 'tags' | 'iterator' | 'event' | 'presence' | 'alarm'
 type LocalVia = 'owner' | 'owners' | 'pick' | 'members' | 'scrape'
 
 export interface Row {
@@ -49,6 +52,8 @@ export interface Row {
   batch: number
   pauseMs?: number
   hasHeaders?: boolean
+  /** Other handlers are `async`. */
+  isSynchronous?: boolean
   /** The response is a stream of so many parts, and each counts as an operation. */
   parts?: number
   /** The number of different topics, or of the keys of a local call. */
@@ -116,6 +121,16 @@ function memberCalls(members: number): Draft[] {
   ]
 }
 
+/** The rows of a kind with `initial`, in memory or stored. */
+function methodRows(where: string, peer: Peer): Draft[] {
+  const peers = [peer]
+  return [
+    ...[TINY, SMALL].map((size) => call(`a method ${where}`, size, 'json', { via: 'method', peers })),
+    call(`a watched change ${where}`, TINY, 'json', { via: 'watch', peers }),
+    message(`an alarm ${where}`, TINY, 'json', { via: 'alarm', peers, batch: 400 }),
+  ]
+}
+
 const all = (variant: Variant, drafts: Draft[]): Draft[] => drafts.map((draft) => ({ ...draft, ...variant }))
 
 const GROUPS: Readonly<Record<string, Draft[]>> = {
@@ -128,6 +143,7 @@ const GROUPS: Readonly<Record<string, Draft[]>> = {
   ],
   'request-variants': [
     ...[TINY, SMALL, MEDIUM].map((size) => call('request(), one at a time', size, 'json', { batch: 1 })),
+    call('request(), synchronous handler', TINY, 'json', { isSynchronous: true }),
     call('request(), one a millisecond', 500, 'json', { batch: 1, pauseMs: 1 }),
     ...[TINY, SMALL].map((size) =>
       call('request() with headers', size, 'json', { ...DIRECT, hasHeaders: true }),
@@ -151,6 +167,8 @@ const GROUPS: Readonly<Record<string, Draft[]>> = {
   objects: [TINY, SMALL].map((size) =>
     call('objects(), a change of one of 1,000', size, 'json', { via: 'objects', peers: ['Redis'] }),
   ),
+  methods: methodRows('in memory', 'Redis'),
+  stored: all({ layout: 'stored' }, methodRows('with a storage', 'PostgreSQL')),
   tracing: [call('request() with tracing', TINY, 'json', { ...DIRECT, layout: 'traced' })],
   shares: all({ layout: 'shared' }, [
     ...[TINY, MEDIUM].map((size) => call('request() between attached processes', size, 'json', DIRECT)),
@@ -174,6 +192,7 @@ const GROUPS: Readonly<Record<string, Draft[]>> = {
   ],
   'message-variants': [
     message('publish() to 1, one a millisecond', TINY, 'json', PACED),
+    message('publish() to 1, synchronous handler', TINY, 'json', { isSynchronous: true }),
     message('publish() with headers', TINY, 'json', { ...NATS, hasHeaders: true }),
     message('publish() with a subject', TINY, 'json', { ...NATS, via: 'subject' }),
     message('publish() with tags', TINY, 'json', { via: 'tags' }),
@@ -223,6 +242,25 @@ const GROUPS: Readonly<Record<string, Draft[]>> = {
   'lists-10': [...memberCalls(10), local('a scrape of the metrics', 'scrape', 10, 'prom-client')],
   'lists-100': memberCalls(100),
   'lists-1000': memberCalls(1_000),
+}
+
+/** The previous release has no such rows. */
+export const hasMethods = ({ via }: Row): boolean => via === 'method' || via === 'watch' || via === 'alarm'
+
+/** Whether a bare socket can carry its payloads in the same way. */
+export function hasFloor({ layout, via }: Row): boolean {
+  const isOnLinks = layout === 'plain' || layout === 'traced' || layout === 'shared'
+  return (
+    isOnLinks &&
+    (via === undefined || ['owner', 'any', 'handle', 'subject', 'tags', 'iterator'].includes(via))
+  )
+}
+
+/** Whether its alternative does other work, so that their ratio says little. bench/README.md has the reasons. */
+export function isUnlike({ kind, layout, via, parts, format }: Row): boolean {
+  if (kind === 'local' || layout === 'agents') return true
+  if (parts !== undefined) return format === 'bytes' || format === 'letter'
+  return via === 'event' || via === 'query' || via === 'query-all' || via === 'self'
 }
 
 export const ROWS: readonly Row[] = Object.entries(GROUPS).flatMap(([group, drafts]) =>

@@ -85,6 +85,14 @@ export async function codecOf(row: Row): Promise<Codec> {
   }
 }
 
+/** The handlers of services are `async`, and so are these, unless their row says otherwise. */
+export function handlerOf<First, Result, Second = void>(
+  { isSynchronous }: Row,
+  handler: (first: First, second: Second) => Result,
+): (first: First, second: Second) => Result | Promise<Result> {
+  return isSynchronous ? handler : async (first, second) => handler(first, second)
+}
+
 export function topicOf({ topic, variety }: Row, index: number): string {
   return variety === undefined ? topic : `${topic}.${index % variety}`
 }

@@ -3,7 +3,7 @@ import { type Msg, type MsgHdrs, headers as newHeaders } from '@nats-io/transpor
 import { HOST } from '../../../test/support/processes/brokers.ts'
 import { TIMEOUT_MS, whenReady } from '../../messaging/clients/client.ts'
 import { connectNats } from '../../messaging/clients/nats.ts'
-import { codecOf, HEADERS, topicOf, topicsOf } from '../values.ts'
+import { codecOf, HEADERS, handlerOf, topicOf, topicsOf } from '../values.ts'
 import { callerOf, type Fields, responderOf } from './plumbing.ts'
 import type { Open } from './system.ts'
 
@@ -53,10 +53,13 @@ export const open: Open = async ({ index, brokerPort }) => {
 
     async listen(row, onMessage) {
       const { decode } = await codecOf(row)
-      const callback = (_: unknown, { data, headers }: Msg) => {
-        headers?.get('tenant')
-        onMessage(decode(data))
-      }
+      const callback: (error: unknown, message: Msg) => void = handlerOf(
+        row,
+        (_: unknown, { data, headers }: Msg) => {
+          headers?.get('tenant')
+          onMessage(decode(data))
+        },
+      )
       const iterate = async () => {
         for await (const { data } of connection.subscribe(row.topic)) onMessage(decode(data))
       }

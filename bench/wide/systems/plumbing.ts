@@ -3,7 +3,7 @@ import { createRequire } from 'node:module'
 import { context, propagation, SpanKind, trace } from '@opentelemetry/api'
 import type { Incoming, Outgoing } from '../../messaging/clients/client.ts'
 import type { Row } from '../rows.ts'
-import { codecOf, HEADERS } from '../values.ts'
+import { type Codec, codecOf, HEADERS, handlerOf } from '../values.ts'
 import type { Operation } from './system.ts'
 
 export type Fields = Record<string, string>
@@ -24,7 +24,26 @@ const ATTRIBUTES = {
   'messaging.destination.name': 'topic',
 }
 
-export const keyOf = (index: number): string => `user:${index % 1_000}`
+const KEY_COUNT = 1_000
+
+export const keyOf = (index: number): string => `user:${index % KEY_COUNT}`
+export const KEYS: readonly string[] = Array.from({ length: KEY_COUNT }, (_, i) => keyOf(i))
+
+/** Changes the keys in turn. A key changes again only after its watcher has seen the last change. */
+export class WatchedKeys {
+  readonly #free = [...KEYS]
+  readonly #awaited = new Map<string, () => void>()
+
+  async change(write: (key: string) => Promise<unknown>): Promise<void> {
+    const key = this.#free.shift() ?? ''
+    await Promise.all([new Promise<void>((resolve) => this.#awaited.set(key, resolve)), write(key)])
+    this.#free.push(key)
+  }
+
+  onSeen(key: string): void {
+    this.#awaited.get(key)?.()
+  }
+}
 
 export function hashRingOf(names: string[]): HashRing {
   const Ring: new (names: string[]) => HashRing = createRequire(import.meta.url)('hashring')
@@ -45,12 +64,14 @@ export async function startTracing(): Promise<void> {
 }
 
 export async function responderOf(row: Row): Promise<Responder> {
-  const { encode, decode } = await codecOf(row)
-  if (row.via === 'handle') {
-    const { Piscina } = await import('piscina')
-    const pool = new Piscina({ filename: IN_THREAD.href, minThreads: THREADS, maxThreads: THREADS })
-    return (payload) => pool.run({ payload: new Uint8Array(payload) }).then(encode)
-  }
+  const codec = await codecOf(row)
+  if (row.via !== 'handle') return handlerOf(row, echoOf(row, codec))
+  const { Piscina } = await import('piscina')
+  const pool = new Piscina({ filename: IN_THREAD.href, minThreads: THREADS, maxThreads: THREADS })
+  return (payload) => pool.run({ payload: new Uint8Array(payload) }).then(codec.encode)
+}
+
+function echoOf(row: Row, { encode, decode }: Codec): (...request: Parameters<Responder>) => Outgoing {
   if (row.hasHeaders) return (payload, headers) => (headers().tenant ? encode(decode(payload)) : '')
   if (row.layout !== 'traced') return (payload) => encode(decode(payload))
   const tracer = trace.getTracer('wide')

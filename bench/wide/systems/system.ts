@@ -11,6 +11,8 @@ export interface Setup {
   /** Tells the shared members of different fleets apart. */
   fleetId: string
   brokerPort: number
+  /** The URL of PostgreSQL, in the layout `stored`. */
+  database: string | undefined
   certificate: { cert: string; key: string }
 }
 
@@ -28,7 +30,7 @@ export interface Endpoint {
   listen?(row: Row, onMessage: (value: unknown) => void): unknown
   /** The operation of a row with calls, or of a local one. */
   caller(row: Row, ports: readonly number[]): Operation | Promise<Operation>
-  publisher?(row: Row): Operation | Promise<Operation>
+  publisher?(row: Row, ports: readonly number[]): Operation | Promise<Operation>
 }
 
 export type Open = (setup: Setup) => Promise<Endpoint>

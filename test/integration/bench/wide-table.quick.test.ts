@@ -1,14 +1,15 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { tablesOf } from '../../../bench/wide/table.ts'
+import { isWarm } from '../../../bench/wide/turns.ts'
 import { markdownTable } from '../../support/report/terminal.ts'
 
-function measured(name: string, times: Record<string, number[]>) {
+function measured(name: string, times: Record<string, number[]>, isUnlike = false) {
   const systems = Object.entries(times).map(([label, all]) => ({
     label,
     samples: all.map((cpu) => ({ cpu, elapsed: label === 'Folkmoot' ? 2 * cpu : cpu })),
   }))
-  return { name, systems }
+  return { name, isUnlike, systems }
 }
 
 test('compares each row with its cheapest alternative and with the previous build, worst first', () => {
@@ -25,7 +26,44 @@ test('compares each row with its cheapest alternative and with the previous buil
     '| alone |  | 5 |  |  |  |  | 1 |',
   ])
   assert.deepEqual(counts.rows, [
-    { build: 'Folkmoot', 'rows with a ratio': 2, 'above 1': 1, 'at most 0.5': 1 },
+    { build: 'Folkmoot', 'rows with a ratio': 2, 'above 1': 1, 'at most 0.5': 1, 'at their goal': 1 },
     { build: 'previous', 'rows with a ratio': 1, 'above 1': 0, 'at most 0.5': 0 },
   ])
+})
+
+test('the floor is no alternative, and sets the goal only where half of the alternative is below it', () => {
+  const [{ rows }, counts] = tablesOf([
+    measured('near a high floor', { Folkmoot: [10], floor: [8], HTTPS: [10] }),
+    measured('far from a high floor', { Folkmoot: [9], floor: [6], HTTPS: [10] }),
+    measured('near a low floor', { Folkmoot: [6], floor: [5], HTTPS: [10] }),
+  ])
+  assert.deepEqual(
+    rows.map((row) => [row['cheapest alternative'], row['CPU ratio of the floor'], row['Folkmoot / floor']]),
+    [
+      ['HTTPS', 0.8, 1.25],
+      ['HTTPS', 0.6, 1.5],
+      ['HTTPS', 0.5, 1.2],
+    ],
+  )
+  assert.equal(counts.rows[0]['at their goal'], 1)
+})
+
+test('does not count unlike rows, and lists the rows of both kinds that are worse than before', () => {
+  const [alike, counts, unlike, worse] = tablesOf([
+    measured('request', { Folkmoot: [3], previous: [2], HTTPS: [9] }),
+    measured('event', { Folkmoot: [40], previous: [40], Redis: [1] }, true),
+    measured('command', { Folkmoot: [20], previous: [10], 'Serf-agent': [1] }, true),
+  ])
+  assert.deepEqual(
+    [alike, unlike, worse].map(({ rows }) => rows.map(({ operation }) => operation)),
+    [['request'], ['command', 'event'], ['request', 'command']],
+  )
+  assert.equal(counts.rows[0]['above 1'], 0)
+})
+
+test('a system is warm when each of its working processes is, whatever their sum', () => {
+  assert.equal(isWarm([3_000, 1_400, 1_400], true), false)
+  assert.equal(isWarm([3_000, 1_500, 1_500], true), true)
+  assert.equal(isWarm([1_500, 20], true), true)
+  assert.equal(isWarm([600, 500], false), true)
 })

@@ -1,21 +1,53 @@
 /** The section `wide` runs. Its figures depend on the machine, so only their presence is checked. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { remediesFor } from '../../../bench/requirements.ts'
 import * as wide from '../../../bench/sections/wide.ts'
+import type { Cell } from '../../support/report/report.ts'
 import { medianOf } from '../../support/report/statistics.ts'
+import { IS_CI } from '../../support/scale.ts'
 
 const QUICK = { size: 'quick', log() {} } as const
 
-test('measures the chosen rows beside their alternatives', async () => {
-  const rows = ['request() 50 B json', 'stream 300 B bytes', 'pick() of 1000']
-  const { tables } = await wide.run({ ...QUICK, rows, systems: ['Folkmoot', 'HTTPS', 'filter()'] })
-  assert.deepEqual(tables[0].rows.map((row) => `${row.operation}: ${row['cheapest alternative']}`).sort(), [
-    'pick() of 1,000: filter()',
-    'request(), 50 B json: HTTPS',
-    'stream, 300 B bytes: HTTPS',
-  ])
-  for (const row of tables[0].rows) assert.ok((medianOf(row['CPU ratio']) ?? 0) > 0, String(row.operation))
+const ratioOf = (cell: Cell | undefined): number => medianOf(cell ?? '') ?? 0
+
+test('measures the chosen rows beside their alternatives and floors', async () => {
+  const rows = [
+    'request() 50 B json',
+    'request() 1 MiB text',
+    'publish() to 1 50 B json',
+    'stream 300 B bytes',
+    'pick() of 1000',
+  ]
+  const systems = ['Folkmoot', 'floor', 'HTTPS', 'filter()']
+  const [alike, , unlike] = (await wide.run({ ...QUICK, rows, systems })).tables
+  assert.deepEqual(
+    [alike, unlike].map((table) =>
+      table.rows.map((row) => `${row.operation}: ${row['cheapest alternative']}`).sort(),
+    ),
+    [
+      ['publish() to 1, 50 B json: ', 'request(), 1 MiB text: HTTPS', 'request(), 50 B json: HTTPS'],
+      ['pick() of 1,000: filter()', 'stream, 300 B bytes: HTTPS'],
+    ],
+  )
+  for (const row of [...alike.rows, ...unlike.rows]) {
+    const name = String(row.operation)
+    assert.equal(ratioOf(row['CPU ratio']) > 0, !name.startsWith('publish()'), name)
+    assert.equal(ratioOf(row['Folkmoot / floor']) > 0, !name.startsWith('pick()'), name)
+  }
 })
+
+for (const [group, needs] of [
+  ['methods', 'Redis'],
+  ['stored', 'PostgreSQL'],
+] as const)
+  test(`measures methods, watches and alarms beside ${needs}`, {
+    skip: !IS_CI && (remediesFor([needs]) ?? false),
+  }, async () => {
+    const [{ rows }] = (await wide.run({ ...QUICK, rows: [group], withRelease: true })).tables
+    assert.equal(rows.length, 4)
+    for (const row of rows) assert.ok(ratioOf(row['CPU ratio']) > 0, String(row.operation))
+  })
 
 test('runs a command that needs the token of its agent', async () => {
   const { tables } = await wide.run({ ...QUICK, rows: ['keys -list'], systems: ['Folkmoot', 'Serf-agent'] })
