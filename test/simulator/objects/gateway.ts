@@ -2,7 +2,11 @@
 import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
 import type { SimulatedProcess } from 'folkmoot/simulator'
-import { type CounterOptions, IN_MEMORY, KEYS, Scene } from './scene.ts'
+import { type CounterOptions, IN_MEMORY, KEYS, keysOf, Scene } from './scene.ts'
+
+export const MANY_KEYS = keysOf(60)
+/** For calls that fail. Each repeat costs CPU time. */
+export const BRIEF = { timeout: 1_000 }
 
 export class Gateway {
   readonly scene: Scene
