@@ -73,6 +73,8 @@ export interface InstanceOptions {
   /** Another program for the last instance, such as that of the previous release. */
   lastCode?: string | undefined
   access?: BystanderOptions['access']
+  /** Default true. */
+  hasBystanders?: boolean
   env?: Record<string, string>
   /** One for each instance. Default: loopback addresses. */
   namespaces?: readonly NetworkNamespace[]
@@ -82,8 +84,10 @@ export interface InstanceOptions {
 export async function startCluster(
   t: Scope,
   example: string,
-  { programs, count = programs?.length ?? 3, code, lastCode, access, env, namespaces }: InstanceOptions = {},
+  options: InstanceOptions = {},
 ): Promise<{ instances: Instance[]; bystanders: Running[] }> {
+  const { programs, count = programs?.length ?? 3, code, lastCode, env, namespaces } = options
+  const { access, hasBystanders = true } = options
   // Below `dist/` the name `folkmoot` resolves to the compiled sources, elsewhere to the faster `lib/`.
   const cwd = mkdtempSync(join(checkout, 'dist', 'examples-'))
   const examples = join(checkout, 'docs', 'examples')
@@ -117,7 +121,9 @@ export async function startCluster(
   })
   const [first, ...others] = instances
   await first.start()
-  const bystanders = await startBystanders(t, seeds[0], { access, host: namespaces?.at(-1) })
+  const bystanders = hasBystanders
+    ? await startBystanders(t, seeds[0], { access, host: namespaces?.at(-1) })
+    : []
   for (const instance of others) await instance.start()
   return { instances, bystanders }
 }
@@ -160,6 +166,12 @@ export async function rollingRestart(
       () => step(others),
     )
   }
+}
+
+/** No instance has logged a problem. The first one may have waited for its seeds, which start after it. */
+export function assertQuiet(instances: readonly Instance[]): void {
+  for (const { output } of instances)
+    assert.doesNotMatch(output.replace(/.*no other member answers yet.*/, ''), /Warning|Error|deadline/)
 }
 
 /** The body of a response, which must have the status 200. */
