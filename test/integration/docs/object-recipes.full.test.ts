@@ -1,212 +1,278 @@
-/** The recipes of docs/guide/objects.md in real processes with keys, while SIGTERM replaces each of them. */
+/** The limiter and the answers of docs/guide/object-recipes.md in real processes, through deploys and crashes. */
 import assert from 'node:assert/strict'
-import { writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { hash } from 'node:crypto'
 import { type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import * as Y from 'yjs'
 import { eventually } from '../../support/eventually.ts'
-import { LOAD_TOLERANT, programFolder } from '../../support/local.ts'
+import { programFolder } from '../../support/local.ts'
+import { IS_RELEASE } from '../../support/scale.ts'
 import { PostgresServer, sql, WITHOUT_POSTGRES } from '../../support/servers/postgres-server.ts'
-import { textOf } from './pages.ts'
-import { Program, writeRecipes } from './programs.ts'
+import { assertQuiet, type Instance, rollingRestart, skip, startInstances } from './examples/instances.ts'
+import { writeRecipes } from './programs.ts'
+
+const FOLKMOOT_KEY = Buffer.alloc(32, 5).toString('base64')
+const recipes = writeRecipes('object-recipes.md', programFolder())
+
+/** Starts a recipe with a program that defines `respond(request, write, signal)`. A request is a JSON body. */
+function startService(t: TestContext, file: string, program: string, count: number, env = {}) {
+  const code = `${recipes.get(file)}
+    import { createServer } from 'node:http'
+    import { json } from 'node:stream/consumers'
+    import { Cluster, handleSignals } from 'folkmoot'
+
+    const { NAME, HOST, PORT, BIND, SEEDS, DATABASE_URL, DEADLINE_MS = 120_000 } = process.env
+    const cluster = await Cluster.create({ nodeName: NAME, bind: BIND, seeds: SEEDS.split(',') })
+    let pool
+    ${program}
+    const server = createServer(async (request, response) => {
+      const closed = new AbortController()
+      response.on('close', () => closed.abort())
+      const write = (text) => response.write(text)
+      response.end(await respond(await json(request), write, closed.signal).catch((error) => 'ERROR ' + error.message))
+    })
+    handleSignals(cluster, { server, drain: { deadline: Number(DEADLINE_MS) }, ended: () => pool?.end() })
+    server.listen(PORT, HOST, () => console.log(NAME + ' is ready'))`
+  const access = { encryptionKeys: [FOLKMOOT_KEY] }
+  return startInstances(t, 'web', {
+    code,
+    count,
+    access,
+    hasBystanders: IS_RELEASE,
+    env: { FOLKMOOT_KEY, ...env },
+  })
+}
+
+const request = ({ url }: Instance, body: object) =>
+  fetch(url, { method: 'POST', body: JSON.stringify(body) })
+const post = async (instance: Instance, body: object) => (await request(instance, body)).text()
+const outputOf = (instances: Instance[]) => instances.map(({ output }) => output).join('')
+
+const LIMITS = { api: 12, export: 3 }
+const LIMITER = `
+  import { postgres } from 'folkmoot/postgres'
+  import pg from 'pg'
+
+  if (DATABASE_URL) pool = new pg.Pool({ connectionString: DATABASE_URL }).on('error', () => undefined)
+  const storage = pool && postgres(pool).storage
+  const limiters = {
+    api: limiter(cluster, 'api', { limit: ${LIMITS.api}, windowMs: 3_600_000, storage }),
+    export: limiter(cluster, 'export', { limit: ${LIMITS.export}, windowMs: 3_600_000, storage }),
+    brief: limiter(cluster, 'brief', { limit: 1, windowMs: 1_000, storage }),
+  }
+  async function respond({ name, keys }) {
+    const results = []
+    for (let i = 0; i < keys.length; i += 500) results.push(...(await Promise.all(keys.slice(i, i + 500).map(limiters[name]))))
+    return results.map(Number).join('')
+  }`
+/** Enough for every instance to hold some. The last has more bytes than the key of an object can. */
+const USERS = [...Array.from({ length: 40 }, (_, i) => `민수 ${i}`), '', '한'.repeat(300)]
+
+/** Counts the calls of each user that a limiter has allowed. */
+class Allowance {
+  readonly counts = USERS.map(() => 0)
+  readonly #name: keyof typeof LIMITS
+
+  constructor(name: keyof typeof LIMITS) {
+    this.#name = name
+  }
+
+  /** One call for each user. Returns a 1 or a 0 for each, or an error. */
+  async call(instance: Instance): Promise<string> {
+    const results = await post(instance, { name: this.#name, keys: USERS })
+    if (results.startsWith('ERROR')) return results
+    for (const i of USERS.keys()) this.counts[i] += Number(results[i])
+    return results
+  }
+
+  async useUp(instance: Instance): Promise<void> {
+    await eventually('all users are refused', async () => /^0+$/.test(await this.call(instance)), {
+      every: 10,
+    })
+  }
+}
+
+test('the limiter in memory', { skip }, async (t) => {
+  const instances = await startService(t, 'limiter.mjs', LIMITER, 3)
+  const [api, exports] = [new Allowance('api'), new Allowance('export')]
+
+  await t.test('allows exactly its limit through a rolling deploy', async () => {
+    for (const allowance of [api, exports]) await allowance.call(instances[0])
+    let turn = 0
+    await rollingRestart(instances, async (others) => {
+      for (const allowance of [api, exports])
+        assert.match(await allowance.call(others[turn++ % 2]), /^[01]+$/)
+      await sleep(200)
+    })
+    for (const allowance of [api, exports]) await allowance.useUp(instances[2])
+    assert.deepEqual(new Set(api.counts), new Set([LIMITS.api]))
+    assert.deepEqual(new Set(exports.counts), new Set([LIMITS.export]))
+    assertQuiet(instances)
+  })
+
+  await t.test('allows a key again in its next window', async () => {
+    assert.equal(await post(instances[0], { name: 'brief', keys: ['가', '가', '나'] }), '101')
+    await eventually('the next window', async () => {
+      return (await post(instances[1], { name: 'brief', keys: ['가'] })) === '1'
+    })
+  })
+
+  await t.test('allows at most twice its limit after a crash', async () => {
+    await instances[0].kill()
+    await exports.useUp(instances[1])
+    const counts = new Set(exports.counts)
+    assert.ok(counts.has(LIMITS.export), 'the other holders keep their counts')
+    assert.ok(counts.size > 1, 'the killed instance had some keys')
+    assert.ok(Math.max(...counts) <= 2 * LIMITS.export, [...counts].join())
+  })
+})
+
+test('the limiter refuses no new key in a flood, and keeps refusing a key at its limit', {
+  skip,
+}, async (t) => {
+  const [instance] = await startService(t, 'limiter.mjs', LIMITER, 1)
+  const call = (keys: string[]) => post(instance, { name: 'export', keys })
+  assert.equal(await call(Array(4).fill('민수')), '1110')
+
+  // Before a release, more keys than `maxObjects`. Then more than the bucket of that user has room for.
+  const flood = Array.from({ length: IS_RELEASE ? 101_000 : 2_000 }, (_, i) => `key ${i}`)
+  const bucketOf = (key: string) => hash('sha256', key, 'base64url').slice(0, 2)
+  const bucket = bucketOf('민수')
+  const neighbors: string[] = []
+  for (let i = 0; neighbors.length < 110; i++) if (bucketOf(`n${i}`) === bucket) neighbors.push(`n${i}`)
+  for (const keys of [flood, neighbors]) assert.equal((await call(keys)).replaceAll('1', ''), '')
+
+  assert.equal(await call(['민수']), '0')
+  assert.equal(await call(Array(4).fill(neighbors[0])), '1110', 'the oldest neighbor has started again')
+  assert.equal(await call(Array(4).fill(neighbors[109])), '1100', 'the newest one has not')
+})
+
+test('the limiter with a storage', { skip: skip || WITHOUT_POSTGRES }, async (t) => {
+  const database = await PostgresServer.start(t)
+  const instances = await startService(t, 'limiter.mjs', LIMITER, 2, { DATABASE_URL: database.url() })
+
+  await t.test('deletes the rows of windows that have ended', async () => {
+    const rows = () => sql(database.url(), "SELECT key FROM folkmoot_objects WHERE kind = 'limits/brief'")
+    assert.equal(await post(instances[0], { name: 'brief', keys: ['가', '나'] }), '11')
+    await eventually('no rows', async () => (await rows()).length === 0)
+  })
+
+  await t.test('counts on after a deploy, a restart of the database and a crash', async () => {
+    const api = new Allowance('api')
+    const faults = [
+      () => rollingRestart(instances, () => sleep(100)),
+      () => database.crash().then(() => database.restart()),
+      () => instances[0].kill(),
+    ]
+    for (const fault of faults) {
+      assert.match(await api.call(instances[1]), /^1+$/)
+      await fault()
+      // A call that fails may have counted, so other keys show when the service has recovered.
+      const keys = USERS.map((user) => `${user}!`)
+      await eventually('a response', async () =>
+        /^[01]+$/.test(await post(instances[1], { name: 'api', keys })),
+      )
+    }
+    await api.useUp(instances[1])
+    assert.deepEqual(new Set(api.counts), new Set([LIMITS.api]))
+  })
+})
 
 const PARTS = 12
-const skip = process.platform === 'win32' ? 'the signals of Unix' : WITHOUT_POSTGRES
-const folder = programFolder()
-const recipes = writeRecipes('objects.md', folder)
-process.env.FOLKMOOT_KEY = Buffer.alloc(32, 5).toString('base64')
-
-writeFileSync(
-  join(folder, 'service.mjs'),
-  `import { createServer } from 'node:http'
-  import { buffer } from 'node:stream/consumers'
+const WHOLE = Array.from({ length: PARTS }, (_, i) => `말${i}😀 `).join('')
+const ANSWERS = `
   import { setTimeout as sleep } from 'node:timers/promises'
-  import { Cluster, handleSignals } from 'folkmoot'
-  import pg from 'pg'
-  import { answers } from './answers.mjs'
-  import { documents } from './documents.mjs'
-  import { limiter } from './limiter.mjs'
 
-  const [nodeName, connectionString, ...seeds] = process.argv.slice(2)
-  const cluster = await Cluster.create({ ...${JSON.stringify(LOAD_TOLERANT)}, nodeName, bind: '127.0.0.1:0', seeds })
-  const pool = new pg.Pool({ connectionString })
-  const limiters = {
-    api: limiter(cluster, 'api', { limit: 30, windowMs: 3_600_000 }),
-    export: limiter(cluster, 'export', { limit: 5, windowMs: 3_600_000 }),
-  }
   const model = answers(cluster, async function* (prompt) {
     console.log('generating ' + prompt)
     for (let i = 0; i < ${PARTS}; i++) {
-      yield await sleep(50, '말' + i + ' ')
+      yield await sleep(50, '말' + i + '😀 ')
       if (prompt === 'fails') throw new Error('the model is down')
+      if (prompt.startsWith('hangs')) await new Promise(() => undefined)
     }
-  })
-  const texts = documents(cluster, pool)
-
-  async function respond([kind, key, name], body, response) {
-    if (kind === 'limit') return String(await limiters[name](key))
-    if (kind === 'document') return (await texts.request(key, body)).payload
-    // The page reloads after three parts.
-    let count = 0
-    for await (const part of await model.request(key, JSON.parse(body), { stream: true })) {
-      response.write(part.text())
-      if (++count === 3) break
+  }, JSON.parse(process.env.OPTIONS ?? '{}'))
+  async function respond({ id, prompt, from, reloadAfter = Infinity }, write, signal) {
+    if (prompt) await model.begin(id, prompt)
+    for await (const text of model.read(id, { from, signal })) {
+      write(text)
+      if (--reloadAfter === 0) break
     }
-  }
-  const server = createServer(async (request, response) => {
-    const path = request.url.split('/').slice(1).map(decodeURIComponent)
-    response.end(await respond(path, await buffer(request), response).catch((error) => 'ERROR ' + error.message))
-  })
-  handleSignals(cluster, { server, drain: { deadline: 120_000 }, ended: () => pool.end() })
-  server.listen(0, '127.0.0.1', () => console.log('127.0.0.1:' + cluster.localMember().port, 'http', server.address().port))`,
-)
+  }`
 
-class Service {
-  readonly all: Program[] = []
-  readonly #serving: { program: Program; address: string; port: string; pending: Set<Promise<unknown>> }[] =
-    []
-  readonly #t: TestContext
-  readonly database: string
-  #turn = 0
-
-  constructor(t: TestContext, database: string) {
-    this.#t = t
-    this.database = database
-  }
-
-  static async start(t: TestContext, count: number): Promise<Service> {
-    const service = new Service(t, (await PostgresServer.start(t)).url())
-    const [, schema] =
-      /-c '(CREATE TABLE documents .*)'/.exec(textOf('docs/guide/objects.md')) ?? assert.fail()
-    await sql(service.database, schema)
-    for (let i = 0; i < count; i++) await service.add()
-    return service
-  }
-
-  async add({ isAlone = false } = {}): Promise<void> {
-    const seeds = isAlone ? [] : this.#serving.map(({ address }) => address)
-    const program = new Program(
-      this.#t,
-      join(folder, 'service.mjs'),
-      `web-${this.all.length}`,
-      this.database,
-      ...seeds,
-    )
-    this.all.push(program)
-    const [, address, port] = await program.prints(/(\S+) http (\d+)/)
-    this.#serving.push({ program, address, port, pending: new Set() })
-  }
-
-  /** Like a load balancer, it takes the oldest instance out before it stops. */
-  async remove(): Promise<void> {
-    const { program, pending } = this.#serving.shift() ?? assert.fail()
-    await Promise.allSettled(pending)
-    await program.ends('SIGTERM')
-  }
-
-  /** Each request goes to another instance. */
-  post(path: string, body: string | Uint8Array = ''): Promise<Buffer> {
-    const { port, pending } = this.#serving[this.#turn++ % this.#serving.length]
-    const result = fetch(`http://127.0.0.1:${port}/${path}`, {
-      method: 'POST',
-      body: Buffer.from(body),
-    }).then(async (response) => Buffer.from(await response.arrayBuffer()))
-    pending.add(result)
-    return result
-  }
-
-  async edit(key: string, doc: Y.Doc, text: string): Promise<void> {
-    const before = Y.encodeStateVector(doc)
-    doc.getText().insert(0, text)
-    assert.equal(String(await this.post(`document/${key}`, Y.encodeStateAsUpdate(doc, before))), '')
-  }
-
-  async saved(key: string): Promise<string> {
-    const [{ content }] = await sql(this.database, `SELECT content FROM documents WHERE key = '${key}'`)
-    return textIn(Object(content))
-  }
-}
-
-function textIn(update: Uint8Array): string {
-  const doc = new Y.Doc()
-  Y.applyUpdate(doc, update)
-  return doc.getText().toString()
-}
-
-test('each recipe has at most 30 lines', () => {
-  const codes = [...recipes.values(), textOf('docs/examples/rooms.mjs')]
-  assert.equal(codes.length, 4)
-  for (const code of codes) assert.ok(code.trimEnd().split('\n').length <= 30, code)
-})
-
-test('a rolling deploy keeps limits, answers and documents', { skip }, async (t) => {
-  const service = await Service.start(t, 3)
-  const users = ['ada', 'bob', '민수', 'eve']
-  let isDeploying = true
-  const repeat = async (step: (round: number) => Promise<unknown>, atLeast = 1) => {
-    for (let round = 0; isDeploying || round < atLeast; round++) await Promise.all([step(round), sleep(100)])
-  }
-
-  const allowed = new Map<string, number>()
-  const limit = async (user: string, name: string) => {
-    const result = String(await service.post(`limit/${user}/${name}`))
-    assert.match(result, /^(true|false)$/)
-    if (result === 'true') allowed.set(`${user} ${name}`, (allowed.get(`${user} ${name}`) ?? 0) + 1)
-  }
-  const whole = Array.from({ length: PARTS }, (_, i) => `말${i} `).join('')
-  const prompts: string[] = []
-  const read = async (id: string, prompt?: string) => {
-    let text = ''
-    for (let from = 0; from < PARTS; from += 3)
-      text += await service.post(`answer/${id}`, JSON.stringify(from === 0 ? { prompt } : { from }))
-    assert.equal(text, whole)
-  }
-  const docs = users.map(() => new Y.Doc())
-  const clients = Promise.all(
-    users.flatMap((user, i) => [
-      repeat(() => Promise.all([limit(user, 'api'), limit(user, 'export')]), 40),
-      repeat((round) => read(`${user}-${round}`, prompts[prompts.push(`${user}-${round}`) - 1])),
-      repeat((round) => service.edit(user, docs[i], `${round}가`)),
-    ]),
+/** Begins an answer whose model hangs after one part. `text` is all that its reader gets. */
+async function beginHanging(through: Instance, instances: Instance[], id: string) {
+  const response = await request(through, { id, prompt: `hangs ${id}` })
+  const holder = await eventually('the holder', () =>
+    instances.find(({ output }) => output.includes(`generating hangs ${id}\n`)),
   )
-  const deploy = async () => {
-    for (let i = 0; i < 3; i++) {
-      await service.add()
-      await service.remove()
+  return { id, holder, text: response.text() }
+}
+
+test('the answers', { skip }, async (t) => {
+  const instances = await startService(t, 'answers.mjs', ANSWERS, 3)
+
+  await t.test('are generated once, and read whole through reloads and a rolling deploy', async () => {
+    const prompts: string[] = []
+    let turn = 0
+    async function ask(through: Instance[]): Promise<void> {
+      const id = `질문 ${prompts.length}`
+      prompts.push(id)
+      let text = ''
+      while (text !== WHOLE) {
+        // The page repeats its prompt at each reload.
+        text += await post(through[turn++ % through.length], {
+          id,
+          prompt: id,
+          from: text.length,
+          reloadAfter: 3,
+        })
+        assert.ok(WHOLE.startsWith(text), text)
+      }
     }
-  }
-  await Promise.all([clients, deploy().finally(() => (isDeploying = false))])
+    const askSeveral = (through: Instance[]) => Promise.all(Array.from({ length: 6 }, () => ask(through)))
+    await askSeveral(instances)
+    await rollingRestart(instances, askSeveral)
 
-  for (const user of users)
-    assert.deepEqual([allowed.get(`${user} api`), allowed.get(`${user} export`)], [30, 5])
-  // These answers were made by processes that have exited.
-  for (const user of users) await read(`${user}-0`, 'again')
-  const generated = service.all.flatMap(({ output }) => output.match(/(?<=^generating ).*/gm) ?? [])
-  assert.deepEqual(generated.sort(), prompts.sort())
-  for (const { output } of service.all) assert.doesNotMatch(output, /Warning|Error/)
-  for (const [i, user] of users.entries())
-    assert.equal(textIn(await service.post(`document/${user}`)), docs[i].getText().toString())
-  for (let i = 0; i < 3; i++) await service.remove()
-  for (const [i, user] of users.entries())
-    assert.equal(await service.saved(user), docs[i].getText().toString())
+    // The first answers were made by processes that have exited.
+    for (const id of prompts.slice(0, 6)) assert.equal(await post(instances[0], { id }), WHOLE)
+    assert.deepEqual(
+      outputOf(instances)
+        .match(/(?<=^generating ).*/gm)
+        ?.sort(),
+      prompts.sort(),
+    )
+    assertQuiet(instances)
+  })
+
+  await t.test('end with an error if they are unknown, or their model fails', async () => {
+    assert.equal(await post(instances[0], { id: 'unknown', from: 3 }), 'ERROR the answer is unknown')
+    const text = await post(instances[0], { id: 'broken', prompt: 'fails' })
+    assert.equal(text, '말0😀 ERROR the answer is cut off')
+    await eventually('the report', () => outputOf(instances).includes('the model is down'))
+  })
+
+  await t.test('end with an error if their holder is killed', async () => {
+    const [reader, victim] = instances
+    for (let i = 0; ; i++) {
+      const { holder, text } = await beginHanging(reader, instances, `${i}`)
+      if (holder !== victim) {
+        text.catch(() => undefined)
+        continue
+      }
+      await victim.kill()
+      return assert.equal(await text, '말0😀 ERROR the answer is unknown')
+    }
+  })
 })
 
-test('a reader gets an error if the answer is unknown, or its model fails', { skip }, async (t) => {
-  const service = await Service.start(t, 1)
-  const read = async (id: string, request: object) =>
-    String(await service.post(`answer/${id}`, JSON.stringify(request)))
-  assert.match(await read('unknown', { from: 3 }), /^ERROR .*unknown, or was cut off/)
-  assert.match(await read('broken', { prompt: 'fails' }), /^말0 ERROR .*cut off/)
-  await eventually('the report', () => service.all[0].output.includes('the model is down'))
-})
-
-test('two instances that do not list each other lose no edit of one document', { skip }, async (t) => {
-  const service = await Service.start(t, 1)
-  await service.add({ isAlone: true })
-  await service.edit('readme', new Y.Doc(), 'a')
-  await service.edit('readme', new Y.Doc(), 'b')
-  await service.remove()
-  await service.remove()
-  assert.match(await service.saved('readme'), /^(ab|ba)$/)
+test('an alarm cuts off a silent answer, also after a move, and then forgets it', { skip }, async (t) => {
+  const env = { OPTIONS: JSON.stringify({ maxSilenceMs: 5_000, retentionMs: 3_000 }), DEADLINE_MS: '4000' }
+  const instances = await startService(t, 'answers.mjs', ANSWERS, 2, env)
+  const [staying, leaving] = instances
+  const hanging: Awaited<ReturnType<typeof beginHanging>>[] = []
+  while (new Set(hanging.map(({ holder }) => holder)).size < 2)
+    hanging.push(await beginHanging(staying, instances, `${hanging.length}`))
+  await leaving.stop()
+  for (const { text } of hanging) assert.equal(await text, '말0😀 ERROR the answer is cut off')
+  for (const { id } of hanging)
+    await eventually('its end', async () => (await post(staying, { id })) === 'ERROR the answer is unknown')
 })

@@ -11,7 +11,7 @@ import { blocksOf } from '../pages.ts'
 import { skip } from './instances.ts'
 import { FOLKMOOT_KEY, importOf, onLoopback, recipe, start } from './programs.ts'
 
-const EXAMPLES = ['server.mjs', 'cache.mjs', 'rooms.mjs', 'job.mjs']
+const EXAMPLES = ['server.mjs', 'cache.mjs', 'rooms.mjs', 'auction.mjs', 'job.mjs']
 const RECIPES = ['fastify.mjs', 'nest.mts', 'service.mjs']
 /** A late response to a ping moves no name, and the next push/pull shows the conflict again. */
 const STEADFAST = { deadNodeReclaimTime: 0, pushPullInterval: 1_000 }
