@@ -3,9 +3,9 @@ import assert from 'node:assert/strict'
 import { EventEmitter, once } from 'node:events'
 import { before, describe, type TestContext, test } from 'node:test'
 import { objects } from 'folkmoot/objects'
+import { deferred } from '../../../../src/util/deferred.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { PostgresServer, sql, WITHOUT_POSTGRES } from '../../../support/servers/postgres-server.ts'
-import { relayTo } from '../../../support/servers/relay.ts'
 import { suiteScope } from '../../../support/suite-scope.ts'
 import { guideSql, openStorage } from '../../stores/postgres/storages.ts'
 import { open } from '../../stores/postgres/stores.ts'
@@ -165,21 +165,23 @@ describe('stored objects', { skip: WITHOUT_POSTGRES, concurrency: 2 }, () => {
 
   test('run no alarm that another copy has cancelled', async (t) => {
     const url = await newUrl()
-    const relay = await relayTo(t, url)
-    const [one, other] = [
-      await startHolder(t, storageAt(t, relay.url)),
-      await startHolder(t, storageAt(t, url)),
-    ]
-    await Promise.all([one.wallets.get('b').balance(), other.wallets.get('b').balance()])
-    await one.wallet.planBonus(Date.now() + 1_000)
-    // However slow the machine is, the first copy cannot confirm its state before the other has changed it.
-    relay.isCut = true
-    await sql(url, `UPDATE folkmoot_objects SET state = '{"balance":7}', alarm_at = NULL`)
-    assert.equal(await other.wallet.deposit(), 8)
-    relay.isCut = false
-    relay.reset()
+    const direct = storageAt(t, url)
+    const cancelled = deferred()
+    // However slow the machine is, this copy checks its version only after the other has cancelled.
+    const one = await startHolder(t, {
+      read: async (kind, keys, withStates) => {
+        if (!withStates) await cancelled.promise
+        return direct.read(kind, keys, withStates)
+      },
+      write: (...args) => direct.write(...args),
+      async *due() {},
+    })
+    const other = await startHolder(t, direct, WITHOUT_ALARMS)
+    await one.wallet.planBonus(0)
+    await other.wallet.cancelBonus()
+    cancelled.resolve()
     await one.until('conflicts', 1)
-    assert.deepEqual([one.rung, await one.wallet.balance()], [[], 8])
+    assert.deepEqual([one.rung, await one.wallet.balance()], [[], 0])
   })
 
   test("never overwrite an operator's UPDATE or DELETE, and outlast a rewrite of the table", async (t) => {

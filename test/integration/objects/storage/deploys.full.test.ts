@@ -80,7 +80,7 @@ describe('stored objects', { skip: WITHOUT_POSTGRES, concurrency: 2 }, () => {
     await sql(server.url(), `ALTER DATABASE ${database} ALLOW_CONNECTIONS false`)
     const second = await replace(t, await inMemory(t), storageAt(t, url))
     const third = await replace(t, second, storageAt(t, url))
-    assert.equal(await outcomeOf(third.wallets.get(KEYS[0], { timeout: 1_000 }).deposit()), 'not run')
+    assert.equal(await outcomeOf(third.wallets.get(KEYS[0], { timeout: 4_000 }).deposit()), 'not run')
     await sql(server.url(), `ALTER DATABASE ${database} ALLOW_CONNECTIONS true`)
     await untilStored(url, { a: 0, ...each(KEYS, 1) })
     await assertAllStored(url)

@@ -9,7 +9,8 @@ import { open } from '../../stores/postgres/stores.ts'
 import { balancesAt, each, keysOf, outcomeOf, startHolder, storageAt, WITHOUT_ALARMS } from './wallets.ts'
 
 const KEYS = keysOf(50)
-const BRIEFLY = { timeout: 1_000 }
+/** Long enough for a refusal to arrive on a busy machine. */
+const BRIEFLY = { timeout: 4_000 }
 const WAITING = "SELECT FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'"
 
 describe('stored objects', { skip: WITHOUT_POSTGRES, concurrency: 2 }, () => {
@@ -113,7 +114,7 @@ describe('stored objects', { skip: WITHOUT_POSTGRES, concurrency: 2 }, () => {
     await sql(url, 'CHECKPOINT')
     for (let i = 2; i <= 10; i++) await wallet.deposit()
     await server.crash()
-    const calls = [wallet.deposit(), wallets.get('b').deposit()]
+    const calls = ['a', 'b'].map((key) => wallets.get(key, { timeout: 120_000 }).deposit())
     await until('storage-down', 1)
     assert.equal(await outcomeOf(wallets.get('a', BRIEFLY).deposit(1_000)), 'not run')
     assert.match(

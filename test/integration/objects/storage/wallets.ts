@@ -28,6 +28,7 @@ const METHODS = {
   note: (wallet: Wallet) => wallet.note,
   grow: (wallet: Wallet) => void Object.assign(wallet, { note: 'x'.repeat(9_000_000) }),
   planBonus: (wallet: Wallet, bonusAt: number) => void Object.assign(wallet, { bonusAt }),
+  cancelBonus: (wallet: Wallet) => delete wallet.bonusAt,
   refuse(wallet: Wallet): void {
     throw new Error(`only ${wallet.balance}`)
   },

@@ -3,9 +3,10 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Cluster } from 'folkmoot'
 import { registerMetrics } from 'folkmoot/metrics/prometheus'
-import { objects } from 'folkmoot/objects'
+import { type ObjectStorage, objects } from 'folkmoot/objects'
 import { memoryStorage } from 'folkmoot/simulator'
 import { AggregatorRegistry, Registry } from 'prom-client'
+import { deferred } from '../../../../src/util/deferred.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { addressOf, folderOf } from '../../../support/local.ts'
 import { startLocal } from './local-members.ts'
@@ -38,7 +39,9 @@ test('adds up the objects of the workers of a share, and shows an outage that on
   const share = folderOf(t, 'share-')
   const workers: Cluster[] = []
   for (let i = 0; i < 2; i++) workers.push(await startLocal(t, { share, nodeName: 'host' }))
-  const storage = memoryStorage()
+  const memory = memoryStorage()
+  let writable = Promise.resolve()
+  const storage: ObjectStorage = { ...memory, write: (...args) => writable.then(() => memory.write(...args)) }
   const counter = { initial: { count: 0 }, methods: { add: (state: { count: number }) => ++state.count } }
   const [counters] = workers.map((cluster) => objects(cluster, 'counters', { storage, ...counter }))
   const valuesOf = async (...names: string[]) =>
@@ -49,15 +52,16 @@ test('adds up the objects of the workers of a share, and shows an outage that on
   await addToAll()
   assert.deepEqual(await valuesOf('holders', 'open', 'writes_total', 'storage_down'), [2, 40, 40, 0])
 
-  storage.delay = 1_000
+  const { promise, resolve } = deferred()
+  writable = promise
   const slow = addToAll()
   await eventually('all objects wait', async () => (await valuesOf('storage_waits'))[0] === 40, { every: 10 })
-  storage.delay = 2
+  resolve()
   await slow
-  storage.isDown = true
+  memory.isDown = true
   const waiting = counters.get('방0').add()
   await eventually('the outage shows', async () => (await valuesOf('storage_down'))[0] === 1)
-  storage.isDown = false
+  memory.isDown = false
   await waiting
 })
 
