@@ -121,6 +121,17 @@ async function startGuest(deployment: Deployment): Promise<Instance> {
   return deployment.running[deployment.running.length - 1]
 }
 
+/** Returns the keys that are open in the other processes. */
+async function crash(deployment: Deployment, victim: Instance): Promise<string[]> {
+  const { judge } = deployment
+  await freeze(victim.child)
+  deployment.judgeHistory()
+  judge.onCrash(victim.id)
+  judge.mayFail = true
+  await deployment.remove(victim)
+  return deployment.running.flatMap(({ id }) => judge.keysOf(id))
+}
+
 const EPISODES: Readonly<Record<string, (deployment: Deployment) => Promise<void>>> = {
   async 'the processes of the share are replaced, and with them its host'(deployment) {
     for (const old of deployment.shared) {
@@ -144,14 +155,30 @@ const EPISODES: Readonly<Record<string, (deployment: Deployment) => Promise<void
   async 'a process of the share crashes'(deployment) {
     const { judge } = deployment
     const victim = await startGuest(deployment)
-    await freeze(victim.child)
-    deployment.judgeHistory()
-    judge.onCrash(victim.id)
-    judge.mayFail = true
-    await deployment.remove(victim)
+    const held = await crash(deployment, victim)
     await deployment.settle()
     judge.mayFail = false
-    judge.excuseLosses(({ key, process }) => kindOf(key) === 'saved' && process !== victim.id)
+    judge.excuseLosses(
+      ({ key, process }) => held.includes(key) || (kindOf(key) === 'saved' && process !== victim.id),
+    )
+  },
+  /**
+   * The share has two processes between episodes, so the older one is its host. Until the other has taken over,
+   * its keys can open twice, and its kept states must win.
+   */
+  async 'the host of the share crashes'(deployment) {
+    const { judge } = deployment
+    const held = await crash(deployment, deployment.shared[0])
+    const survivors = new Set(
+      judge.confirmed.filter(({ key }) => held.includes(key) && kindOf(key) === 'kept'),
+    )
+    judge.maySplit = true
+    await deployment.settle()
+    await deployment.start(true)
+    await deployment.settle()
+    judge.endSplit()
+    judge.mayFail = false
+    judge.excuseLosses((call) => survivors.has(call))
   },
 }
 

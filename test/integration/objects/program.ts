@@ -1,7 +1,7 @@
 /** An instance under load. All instances append what they see to one file, which orders it. */
 import { appendFileSync, existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { Cluster, type ClusterOptions } from 'folkmoot'
+import { ActorExited, Cluster, type ClusterOptions } from 'folkmoot'
 import type { Objects } from 'folkmoot/objects'
 import { keysOf, openKinds, READ, sleep } from '../../support/objects/lists.ts'
 import { serveCalls } from '../../support/processes/child-process.ts'
@@ -63,7 +63,11 @@ const functions = {
 
   /** The number of holders that it lists, for each kind. */
   async holders(): Promise<number[]> {
-    const metric = (await cluster.metrics()).find(({ name }) => name === 'folkmoot.objects.holders')
+    // A command that is in flight fails when the host of the share crashes.
+    const metrics = await cluster
+      .metrics()
+      .catch((error: unknown) => (error instanceof ActorExited ? [] : Promise.reject(error)))
+    const metric = metrics.find(({ name }) => name === 'folkmoot.objects.holders')
     return metric?.type === 'gauge' ? metric.values.map(({ value }) => value) : [0]
   },
 
