@@ -144,6 +144,7 @@ for (const mode of MODES)
       await service.advance(900)
       assert.deepEqual(runs.toSorted(), [...keysOf(5).map(() => 'outbox'), 'stuck'])
       service.scene.assertWarned(/alarm of "stuck" has failed: it has changed nothing/)
+      assert.equal(await service.scene.metric('objects.late-alarms'), 0)
     })
 
     test('repeats an alarm whose time counts from now, and forgets a key in one', async (t) => {
