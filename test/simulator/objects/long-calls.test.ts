@@ -51,6 +51,17 @@ for (const pin of ['a stream', 'waitUntil()'])
     assert.equal(error, undefined)
   })
 
+test('leaves a quarter of the deadline for saving an object whose call has hung since before the drain', async (t) => {
+  const database = new Database()
+  const handle = (counter: { count: number }) => (++counter.count === 2 ? never() : counter.count)
+  const scene = await Scene.start(t, 1, () => ({ ...database.options(4_500), handle }))
+  const [a] = scene.nodes
+  await scene.expect(a, 1)
+  await scene.callAll(a, KEYS, '', { timeout: 100 })
+  assert.equal((await scene.drain(a)).error, undefined)
+  assert.equal(database.size, KEYS.length)
+})
+
 test('reads each stream of an object with the tenant of its caller', async (t) => {
   const tenants = new AsyncLocalStorage<unknown>()
   const { start } = tracingChannel<unknown, { message: Message }>('folkmoot:handler')
