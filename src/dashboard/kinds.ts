@@ -3,9 +3,7 @@ import type { KindSummary } from '../cluster/object-kinds.ts'
 import type { KindRecord } from './records.ts'
 
 export function kindRecord(name: string, summary: KindSummary): KindRecord {
-  const { isHolder, holders, open, kept, waiting, hung, unsaved } = summary
-  // A cluster of the previous release has neither.
-  const { failedWrites = 0, overdueAlarms = 0 } = summary
+  const { isHolder, holders, open, kept, waiting, hung, unsaved, failedWrites, overdueAlarms } = summary
   const counts = { holders, open, kept, waiting, hung, unsaved, failedWrites, overdueAlarms }
   return { name, isHolder, ...counts, trouble: summary.trouble ?? reasonOf(counts) }
 }

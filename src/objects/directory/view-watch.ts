@@ -47,7 +47,7 @@ export class ViewWatch {
   }
 
   #silentOf(holders: readonly string[], unreachable: readonly string[]): string[] {
-    const hooks = this.#cluster[INTERNALS].objects
+    const hooks = this.#cluster[INTERNALS].objectHooks
     const silent = holders.filter((id) => hooks.isSilent(processOf(id)))
     return [...new Set(silent), ...unreachable.filter((name) => hooks.isSilent({ name }))].sort()
   }
@@ -58,7 +58,7 @@ export class ViewWatch {
       await this.#cluster.waitForJoin()
       return true
     } catch {
-      await this.#cluster[INTERNALS].objects.sleep(JOIN_RETRY_MS).catch(() => undefined)
+      await this.#cluster[INTERNALS].objectHooks.sleep(JOIN_RETRY_MS).catch(() => undefined)
       return false
     }
   }

@@ -44,7 +44,7 @@ export class SimulatedCluster {
     missingSeeds: async () => [],
     jobSummaries: () => this.jobs,
     presences: this.presences,
-    objects: { kinds: this.kinds },
+    objectHooks: { kinds: this.kinds },
   }
   readonly #self: string
   readonly #members = new Map<string, Member>()

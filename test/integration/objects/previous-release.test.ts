@@ -36,6 +36,20 @@ test(`opens and moves objects beside a member of ${PREVIOUS_RELEASE}`, {
   assert.equal((await second.cluster.drain()).how, 'done')
 })
 
+test(`throws at once for a Cluster of ${PREVIOUS_RELEASE}, and the other way round`, {
+  skip: withoutReleased,
+}, async (t) => {
+  const library: { Cluster: typeof Cluster } = await import(releasedLibrary())
+  const addOn: { objects: typeof objects } = await import(new URL('objects.js', releasedLibrary()).href)
+  const options = { ...LOAD_TOLERANT, bind: '127.0.0.1:0', threads: 'none' } as const
+  const old = await library.Cluster.create(options)
+  t.after(() => old.shutdown())
+  const current = await tolerantMember(t, options)
+  const error = { code: 'ERR_INVALID_ARGUMENT', message: /the copy of folkmoot that created this Cluster/ }
+  assert.throws(() => objects(old, 'counters'), error)
+  assert.throws(() => addOn.objects(current, 'counters'), error)
+})
+
 test(`upgrades from ${PREVIOUS_RELEASE} and back under traffic, and loses no call and no state`, {
   skip: withoutReleased,
 }, async (t) => {

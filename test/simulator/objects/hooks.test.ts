@@ -19,11 +19,11 @@ const outcomeOf = (call: Promise<unknown>) =>
 async function calling(t: TestContext, handler: MessageHandler) {
   const scene = await Scene.start(t, 2, (name, cluster) => {
     if (name === 'n1') return {}
-    cluster[INTERNALS].objects.subscribe('own', handler)
+    cluster[INTERNALS].objectHooks.subscribe('own', handler)
     return IN_MEMORY
   })
   const [a, b] = scene.nodes
-  const hooks = a.cluster[INTERNALS].objects
+  const hooks = a.cluster[INTERNALS].objectHooks
   const kind = hooks.kinds.get('counters')
   assert.ok(kind instanceof Kind)
   return { scene, a, b, hooks, caller: kind.caller }
@@ -117,7 +117,7 @@ test('reads a stream in the context and the span of its handler, which both ends
     for (const part of [1, 2]) yield await sleep(10).then(() => log.push(tenants.getStore()) && part)
   }
   const { scene, b, caller } = await calling(t, (message) =>
-    b.cluster[INTERNALS].objects.callHandler(parts, message, 'counters/read', true),
+    b.cluster[INTERNALS].objectHooks.callHandler(parts, message, 'counters/read', true),
   )
   const read = async () => {
     const options = { stream: true, headers: { tenant: '서울' } }
