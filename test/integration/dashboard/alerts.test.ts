@@ -42,7 +42,6 @@ const firing = (problem: string) => `ALERTS{alertstate="firing", problem=~"${pro
 describe('alerts and panels', { skip: withoutProgram('promtool') }, () => {
   test('the first crash and the first failed requests raise their alerts', async (t) => {
     const one = await startMember(t, { nodeName: 'one', profile: 'local', threads: undefined })
-    objects(one, 'stored', { storage: memoryStorage(), initial: {}, methods: {} })
     const scrape = await scraperOf(one)
     const atStart = await scrape()
     const two = await startMember(t, { nodeName: 'two', profile: 'local' })
@@ -99,7 +98,7 @@ describe('alerts and panels', { skip: withoutProgram('promtool') }, () => {
     })
     storage.isDown = false
     await waiting
-    const problems = ['new keys are refused.*', 'the storage of objects.*', 'alarms are late.*']
+    const problems = ['new keys are refused.*', 'the storage is unavailable', 'alarms fail.*']
     evaluate(
       t,
       [atStart, atStart, faulty, faulty],
