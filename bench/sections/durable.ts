@@ -21,7 +21,7 @@ const PLANS = {
   },
   full: {
     turnMs: 200,
-    warmUpCpuMs: 2_000,
+    warmUpCpuMs: 4_000,
     rounds: 9,
     coldKeys: 2_000,
     alarmRounds: 3,
@@ -137,7 +137,7 @@ async function writeTable(writes: readonly Write[], plan: Plan, { tries, log }: 
         return sampleOf(writer, () => writer.write({ ...chosen, inFlight, maxMs: turnMs }))
       }
       // Each row takes other paths, which V8 must compile too.
-      if (keys !== 'cold') await warmAll(warmUpCpuMs / 2, { inFlight, keys, maxMs: turnMs })
+      if (keys !== 'cold') await warmAll(warmUpCpuMs / 4, { inFlight, keys, maxMs: turnMs })
       await schedule.run(keys === 'cold' ? COLD_WARM_UPS : 1, turn)
       const measured = await schedule.run(rounds, turn)
       for (const { label, samples } of measured) {

@@ -24,6 +24,7 @@ const CALLED_KEYS = 1_000
 const IN_FLIGHT = 32
 const CALLS: readonly Call[] = ['a method', 'request()', 'requestOwner()']
 const WATCHED_HOLDERS = 2
+const IDLE_SAMPLES = 4
 
 type Plan = (typeof PLANS)['full']
 type Row = Table['rows'][number]
@@ -164,9 +165,9 @@ async function alarmRow(fleet: Fleet, count: number, idleMs: number, log: Contex
   const emptyBytes = await first.call('heldBytes')
   const setting = await cpuOf(() => first.call('remind', loadOf(count)))
   const bytes = (await first.call('heldBytes')) - emptyBytes
-  // The collector sweeps in the background after that count.
-  await sleep(idleMs)
-  const idle = await cpuOf(() => sleep(idleMs))
+  // The lowest sample counts, since the collector still sweeps in the background after `heldBytes`.
+  let idle = Number.POSITIVE_INFINITY
+  for (let i = 0; i < IDLE_SAMPLES; i++) idle = Math.min(idle, await cpuOf(() => sleep(idleMs)))
   const row = {
     states: count,
     'bytes for each': bytes / count,
