@@ -239,10 +239,10 @@ export class Agreement {
     this.#noteSharedView()
   }
 
-  #mayGoOn({ phaseStartedAt, phase, awaited, answered }: Round, now: number): boolean {
+  #mayGoOn({ progressedAt, phase, awaited, answered }: Round, now: number): boolean {
     const { silent, unreachable } = this.view
     if (this.#fence.unlisted.length > 0) return false
-    if (now - phaseStartedAt >= MAX_WAIT_MS) return true
+    if (now - progressedAt >= MAX_WAIT_MS) return true
     // Until a holder that knows the others answers, a member with unknown subscriptions may hold any key.
     const isNew = this.#ownership.shared === undefined && now - this.#unreachableAt < MAX_WAIT_MS
     const isUninformed = isNew || (this.#fence.hasPaused && answered.size === 0)
@@ -330,6 +330,8 @@ export class Agreement {
     const round = this.#round
     const { holders } = this.view
     if (answer.missing.some(([id]) => id === this.#self)) this.#fence.onMissed()
+    // A million copies take many pages. The rest of an earlier answer comes before them.
+    if (answer.pages > 1 && round.awaited.has(holder)) round.progressedAt = now
     // A silent holder has not listed the keys that it owns in its own view. The end of its silence starts a round.
     if (answer.round !== round.number || !this.view.hears(holder)) return
     // Its view has changed and changed back, or it has paused, so its first answer is out of date.

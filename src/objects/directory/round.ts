@@ -15,7 +15,8 @@ export interface Verdict {
 export class Round {
   readonly number: number
   phase: 'asking' | 'dropping' | 'agreed' = 'asking'
-  phaseStartedAt: number
+  /** When its phase began, or a page of a long answer arrived. The wait for the holders counts from then. */
+  progressedAt: number
   /** The holders whose answers, or whose `dropped`, are missing. */
   readonly awaited = new Set<string>()
   /** Those whose first page has arrived. */
@@ -34,7 +35,7 @@ export class Round {
 
   constructor(number: number, now: number) {
     this.number = number
-    this.phaseStartedAt = now
+    this.progressedAt = now
   }
 
   /** `holders`: the size of the view. */
@@ -66,7 +67,7 @@ export class Round {
     }
     this.#rivals.clear()
     this.phase = 'dropping'
-    this.phaseStartedAt = now
+    this.progressedAt = now
     return verdict
   }
 }

@@ -177,7 +177,7 @@ export const OBJECT_BUGS: Readonly<Record<string, PlantedBug>> = {
   },
   'objects: a round waits without a limit': {
     source: 'src/objects/directory/agreement.ts',
-    changes: [['now - phaseStartedAt >= MAX_WAIT_MS', 'false']],
+    changes: [['now - progressedAt >= MAX_WAIT_MS', 'false']],
     test: ['test/unit/objects/directory/agreement.test.ts', 'waits for an unreachable member'],
   },
   'objects: the keys of a silent holder open elsewhere': {

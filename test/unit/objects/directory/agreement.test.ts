@@ -125,6 +125,18 @@ test('answers once it has the view of the question and is settled, and again aft
   assert.deepEqual(answers(), [`answer to ${B}`])
 })
 
+test('waits beyond 10 s for an answer whose pages keep arriving, also those of an earlier round', () => {
+  const subject = new Subject(viewOf(SELF, B))
+  const { agreement, round } = subject
+  const page = { type: 'answer', pages: 3, isEstablished: true, missing: [], copies: [] } as const
+  agreement.receive(B, { ...page, round: round - 1, page: 2 }, 14_000)
+  agreement.receive(B, { ...page, round, page: 0 }, 23_000)
+  agreement.onTick(32_999)
+  assert.deepEqual([agreement.isAgreed, subject.takeSent()], [false, []])
+  agreement.onTick(33_000)
+  assert.deepEqual([agreement.isAgreed, agreement.awaited], [true, [B]])
+})
+
 test('asks all holders again at a second answer', () => {
   const subject = new Subject(viewOf(SELF, B, C))
   for (const from of [B, C, B]) subject.answer(from)
