@@ -14,8 +14,7 @@
  * gossip runs.
  */
 import type { Verification } from '../mail/commands.ts'
-import { isEqual } from '../util/bytes.ts'
-import { hashOfKeys, MAX_KEYS } from '../wire/framing/keyring.ts'
+import { MAX_KEYS } from '../wire/framing/keyring.ts'
 import { MAX_TAGS_BYTES } from '../wire/tags.ts'
 
 const CLOCK_SLOTS = 4
@@ -48,18 +47,6 @@ export interface SavedState {
 
 export function newCrashMemory(): SharedArrayBuffer {
   return new SharedArrayBuffer(TOTAL_BYTES)
-}
-
-export function hashOfOption(option: readonly Uint8Array[]): Uint8Array {
-  return hashOfKeys(option).subarray(0, OPTION_HASH_BYTES)
-}
-
-/**
- * Whether the option has changed after the saved keys, as in a process that takes a share over with a
- * new secret. An option without keys never wins, as beside a keyring file.
- */
-export function isOptionNewer(option: readonly Uint8Array[], { keysOption }: SavedState): boolean {
-  return option.length > 0 && keysOption !== undefined && !isEqual(keysOption, hashOfOption(option))
 }
 
 export class CrashMemory {

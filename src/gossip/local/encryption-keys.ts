@@ -13,8 +13,8 @@ import type { Gauges } from '../../util/metric-names.ts'
 import { exposesKey } from '../../wire/messages/key-messages.ts'
 import { isLoopback, scopeOf } from '../../wire/networks.ts'
 import type { GossipContext } from '../context.ts'
-import { hashOfOption, isOptionNewer } from '../crash-memory.ts'
 import type { GossipEnvironment } from '../environment.ts'
+import { hashOfOption, isOptionNewer } from '../keys-option.ts'
 
 export type KeyMail = Extract<ToGossip, { type: 'keyring' | 'keyring-set' }>
 

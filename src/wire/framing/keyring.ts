@@ -11,7 +11,7 @@
  * Keys are copied on the way in and out, and are stored in private fields, so that no log,
  * inspection or error can reveal one.
  */
-import { createCipheriv, createDecipheriv, createHash, createSecretKey, type KeyObject } from 'node:crypto'
+import { createCipheriv, createDecipheriv, createSecretKey, type KeyObject } from 'node:crypto'
 import { isEqual } from '../../util/bytes.ts'
 
 /** Fills an array with random bytes: from the system, or from a seed in tests and the simulator. */
@@ -275,11 +275,4 @@ export function fingerprint(key: Uint8Array): string {
   const cipher = createCipheriv(FINGERPRINT_CIPHERS[key.length], key, null)
   const bytes = cipher.update(FINGERPRINT_BLOCK).subarray(0, FINGERPRINT_BYTES)
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('')
-}
-
-/** A SHA-256 hash of the keys in their order. */
-export function hashOfKeys(keys: readonly Uint8Array[]): Uint8Array {
-  const hash = createHash('sha256')
-  for (const key of keys) hash.update(Uint8Array.of(key.length)).update(key)
-  return Uint8Array.from(hash.digest())
 }

@@ -1,7 +1,8 @@
 /** The saved keys, and the option from which they were changed. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { CrashMemory, hashOfOption, isOptionNewer, newCrashMemory } from '../../../src/gossip/crash-memory.ts'
+import { CrashMemory, newCrashMemory } from '../../../src/gossip/crash-memory.ts'
+import { hashOfOption, isOptionNewer } from '../../../src/gossip/keys-option.ts'
 import { MAX_KEYS } from '../../../src/wire/framing/keyring.ts'
 
 const [FIRST, SECOND, ROTATED] = [1, 2, 3].map((byte) => new Uint8Array(32).fill(byte))

@@ -1,0 +1,18 @@
+/** Compares the option of the keys with the one in the crash memory. The detector's thread loads no hash function. */
+import { createHash } from 'node:crypto'
+import { isEqual } from '../util/bytes.ts'
+import { OPTION_HASH_BYTES, type SavedState } from './crash-memory.ts'
+
+export function hashOfOption(option: readonly Uint8Array[]): Uint8Array {
+  const hash = createHash('sha256')
+  for (const key of option) hash.update(Uint8Array.of(key.length)).update(key)
+  return Uint8Array.from(hash.digest().subarray(0, OPTION_HASH_BYTES))
+}
+
+/**
+ * Whether the option has changed after the saved keys, as in a process that takes a share over with a
+ * new secret. An option without keys never wins, as beside a keyring file.
+ */
+export function isOptionNewer(option: readonly Uint8Array[], { keysOption }: SavedState): boolean {
+  return option.length > 0 && keysOption !== undefined && !isEqual(keysOption, hashOfOption(option))
+}
