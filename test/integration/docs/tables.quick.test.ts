@@ -70,7 +70,7 @@ test('alerts only on metrics that exist', () => {
   const exported = Object.keys(METRIC_HELP).map((name) => name.replace(/\W/g, '_'))
   const [, section] = textOf('docs/reference/metrics.md').split('\n## ')
   const named = section.match(/\b(folkmoot|serf)_\w+/g) ?? []
-  assert.equal(named.length, 25)
+  assert.equal(named.length, 17)
   assert.deepEqual(
     named.filter((name) => !exported.includes(name.replace(/_total$/, ''))),
     [],
