@@ -14,7 +14,7 @@ import { exposesKey } from '../../wire/messages/key-messages.ts'
 import { isLoopback, scopeOf } from '../../wire/networks.ts'
 import type { GossipContext } from '../context.ts'
 import type { GossipEnvironment } from '../environment.ts'
-import { hashOfOption, isOptionNewer } from '../keys-option.ts'
+import { hashOfOption, isOptionNewer } from './keys-option.ts'
 
 export type KeyMail = Extract<ToGossip, { type: 'keyring' | 'keyring-set' }>
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { CrashMemory, newCrashMemory } from '../../../src/gossip/crash-memory.ts'
-import { hashOfOption, isOptionNewer } from '../../../src/gossip/keys-option.ts'
+import { hashOfOption, isOptionNewer } from '../../../src/gossip/local/keys-option.ts'
 import { MAX_KEYS } from '../../../src/wire/framing/keyring.ts'
 
 const [FIRST, SECOND, ROTATED] = [1, 2, 3].map((byte) => new Uint8Array(32).fill(byte))

@@ -1,12 +1,10 @@
-/** Compares the option of the keys with the one in the crash memory. The detector's thread loads no hash function. */
-import { createHash } from 'node:crypto'
-import { isEqual } from '../util/bytes.ts'
-import { OPTION_HASH_BYTES, type SavedState } from './crash-memory.ts'
+/** Compares the option of the keys with the one in the crash memory. */
+import { isEqual } from '../../util/bytes.ts'
+import { hashOfKeys } from '../../wire/framing/keys-hash.ts'
+import { OPTION_HASH_BYTES, type SavedState } from '../crash-memory.ts'
 
 export function hashOfOption(option: readonly Uint8Array[]): Uint8Array {
-  const hash = createHash('sha256')
-  for (const key of option) hash.update(Uint8Array.of(key.length)).update(key)
-  return Uint8Array.from(hash.digest().subarray(0, OPTION_HASH_BYTES))
+  return hashOfKeys(option).slice(0, OPTION_HASH_BYTES)
 }
 
 /**
