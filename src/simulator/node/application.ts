@@ -4,9 +4,10 @@
  */
 
 import type { SerializedError } from '../../errors/serialize.ts'
-import type { QueryProgress } from '../../mail/commands.ts'
+import type { CrashMemory } from '../../gossip/crash-memory.ts'
+import type { QueryProgress, RestoredState } from '../../mail/commands.ts'
 import { EVENT, EventReader } from '../../mail/event-records.ts'
-import type { EventDelivery, FromRelay, LogLine, MirrorUpdate } from '../../mail/mail.ts'
+import type { EventDelivery, FromRelay, LogLine, MirrorUpdate, Self, ToMainThread } from '../../mail/mail.ts'
 import { type Member, memberOf } from '../../mail/member.ts'
 import { type QueryRecord, readQueryRecord } from '../../mail/query-records.ts'
 import { textOf } from '../../util/bytes.ts'
@@ -20,6 +21,19 @@ export interface NodeFacade {
   stalled(state: 'stalled' | 'recovered', stalledFor: number): void
   /** The actors have started, or failed with this error. */
   started(error: SerializedError | undefined): void
+}
+
+/** What the actors need of the processes that share their member. */
+export interface NodeShare {
+  readonly hasProcess: boolean
+  /** What the actors of the current host process begin with. */
+  readonly start: {
+    readonly self: Self
+    readonly memory: CrashMemory
+    readonly restored: RestoredState | undefined
+  }
+  /** Forwards a message of the actors. Returns false if it is for the host process. */
+  route(mail: ToMainThread, slot: number): boolean
 }
 
 /** A change that an application sees, by an event or in the list of members. */

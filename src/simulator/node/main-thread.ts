@@ -3,12 +3,13 @@
  * between threads. The main thread can be stopped while the actors continue.
  */
 
-import type { Actors } from '../../cluster/environment.ts'
+import type { ActorEvents, Actors } from '../../cluster/environment.ts'
 import type { Reply } from '../../mail/actor.ts'
 import { type Command, isFor } from '../../mail/commands.ts'
 import type { DeliveryControl, ToRelay } from '../../mail/mail.ts'
 import type { Random } from '../../util/random.ts'
 import type { Schedule } from '../schedule.ts'
+import type { NodeFacade } from './application.ts'
 import type { SimulatedNode } from './node.ts'
 
 /**
@@ -53,6 +54,23 @@ export class SimulatedMainThread {
   end(): void {
     this.#isOver = true
     this.#waiting = []
+  }
+}
+
+/** Passes the mail of a node's actors to the `Cluster` on this thread. */
+export function facadeOf(
+  thread: SimulatedMainThread,
+  events: ActorEvents,
+  started: NodeFacade['started'],
+): NodeFacade {
+  const receive: ActorEvents['receive'] = (mail) => thread.run(() => events.receive(mail))
+  return {
+    deliver: receive,
+    link: receive,
+    query: receive,
+    log: receive,
+    stalled: (state, stalledFor) => receive({ type: 'main-thread', state, stalledFor }),
+    started: (error) => thread.run(() => started(error)),
   }
 }
 

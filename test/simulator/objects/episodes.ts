@@ -4,6 +4,7 @@ import type { ConfirmedCall } from '../../support/objects/judge.ts'
 import { kindOf } from '../../support/objects/lists.ts'
 import { LOG_KEYS, TIMER_KEYS } from './logs.ts'
 import type { Service } from './service.ts'
+import { SimulatedShare } from './share/share.ts'
 
 /** A split that ends before a copy stops being young. */
 const SHORT_SPLIT_MS = 55_000
@@ -14,6 +15,8 @@ interface Fault {
   /** The processes whose unsaved states it may lose. */
   readonly losers?: readonly string[]
   readonly maySplit?: boolean
+  /** The loser that crashes, while the others are only cut off. */
+  readonly crashed?: string
   /** These calls survive in any case. */
   readonly survives?: Calls
   /** These may be lost also if no key of theirs was open twice. */
@@ -30,11 +33,12 @@ function callsIn(lists: ReadonlyMap<string, readonly number[]>): Calls {
 
 /** Runs a fault that may fail calls. */
 async function withFault(service: Service, fault: Fault, play: () => Promise<void>): Promise<void> {
-  const { losers = [], maySplit = false, survives = () => false, mayBeLost = () => false } = fault
+  const { losers = [], maySplit = false, crashed, survives = () => false, mayBeLost = () => false } = fault
   const { judge, sim, logs, lastId, pendingIds } = service
   const startedAt = sim.now
   const wasSaved = callsIn(service.database)
-  const others = service.holders.map((node) => service.idOf(node)).filter((id) => !losers.includes(id))
+  const ended = crashed === undefined ? losers : [crashed]
+  const others = service.holders.map((node) => service.idOf(node)).filter((id) => !ended.includes(id))
   const heldByOthers = new Set(others.flatMap((id) => judge.keysOf(id)))
   // The keys that may have a copy on both sides. Nobody sees where a plain object opens.
   const contested = new Set([...losers.flatMap((id) => judge.keysOf(id)), ...LOG_KEYS])
@@ -60,7 +64,9 @@ async function withFault(service: Service, fault: Fault, play: () => Promise<voi
   if (!maySplit)
     return judge.excuseLosses((call) => wasSaved(call) || isOutsideLosers(call) || heldByOthers.has(call.key))
   judge.count(isShort ? 'short split' : 'long split')
-  const wasKept: Calls = ({ id, key }) => isInMemory(key) && id <= lastId && !pendingIds.includes(id)
+  const outlastsCrash = (key: string): boolean => crashed === undefined || heldByOthers.has(key)
+  const wasKept: Calls = ({ id, key }) =>
+    isInMemory(key) && outlastsCrash(key) && id <= lastId && !pendingIds.includes(id)
   judge.excuseLosses(
     (call) =>
       call.id > lastIdOfFault ||
@@ -89,6 +95,25 @@ async function deployBeside(service: Service, sick: readonly SimulatedProcess[])
   await sim.advance(random.below(7_000))
   for (const group of random.next() < 0.5 ? [old] : [old.slice(0, 1), old.slice(1, 2)])
     if (group.length > 0) await replace(service, group)
+}
+
+async function hang(service: Service, node: SimulatedProcess): Promise<void> {
+  const { sim, judge, random } = service
+  await withFault(service, {}, async () => {
+    node.block()
+    if (random.next() < 0.5) {
+      // The gateway notices a silence only when it has sent something.
+      service.callEachKey()
+      await sim.advance('8s')
+      const healthy = service.holders.filter((other) => other !== node)
+      const keys = healthy.flatMap((other) => judge.keysOf(service.idOf(other)))
+      await service.read(keys, 'a hung holder harms only its own keys', '5s')
+      const stored = LOG_KEYS.filter(isStored)
+      await service.read(stored, 'the stored keys of a hung holder are served elsewhere', '2s')
+    }
+    await deployBeside(service, [node])
+    node.unblock()
+  })
 }
 
 async function untilFailed({ sim }: Service, { name }: SimulatedProcess): Promise<void> {
@@ -126,6 +151,18 @@ async function withSickStorage(service: Service, play: () => Promise<void>): Pro
   service.logs.isStorageSick = false
 }
 
+/** A share of three holders joins the service for one episode. Its processes stop together or in turn. */
+async function withShare(service: Service, play: (share: SimulatedShare) => Promise<void>): Promise<void> {
+  const { sim, random } = service
+  const share = new SimulatedShare(sim, random.fork())
+  for (let i = 0; i < 3; i++) await share.attach()
+  await sim.advance(1_000 + random.below(2_000))
+  await play(share)
+  await service.audit()
+  if (random.next() < 0.5) await service.stop(share.processes)
+  else for (const node of share.processes) await service.stop([node])
+}
+
 export const EPISODES: Readonly<Record<string, (service: Service) => Promise<void>>> = {
   async deploy(service) {
     const old = service.pick(service.holders.length)
@@ -152,25 +189,7 @@ export const EPISODES: Readonly<Record<string, (service: Service) => Promise<voi
     await sim.advance('3s')
     await service.stop(service.pick(1))
   },
-  async hung(service) {
-    const { sim, judge, random } = service
-    const [node] = service.pick(1)
-    await withFault(service, {}, async () => {
-      node.block()
-      if (random.next() < 0.5) {
-        // The gateway notices a silence only when it has sent something.
-        service.callEachKey()
-        await sim.advance('8s')
-        const healthy = service.holders.filter((other) => other !== node)
-        const keys = healthy.flatMap((other) => judge.keysOf(service.idOf(other)))
-        await service.read(keys, 'a hung holder harms only its own keys', '5s')
-        const stored = LOG_KEYS.filter(isStored)
-        await service.read(stored, 'the stored keys of a hung holder are served elsewhere', '2s')
-      }
-      await deployBeside(service, [node])
-      node.unblock()
-    })
-  },
+  hung: (service) => hang(service, service.pick(1)[0]),
   async 'broken pair'(service) {
     const [a, b] = service.pick(2)
     await withFault(service, {}, async () => {
@@ -289,6 +308,38 @@ export const EPISODES: Readonly<Record<string, (service: Service) => Promise<voi
       service.hotKeys = undefined
       sim.heal()
     })
+  },
+  /** Each process is replaced, so the member is handed over at least once. No call fails. */
+  async 'share deploy'(service) {
+    await withShare(service, async (share) => {
+      for (const node of share.processes) {
+        await share.attach()
+        await service.sim.advance(service.random.below(1_000))
+        await service.stop([node])
+      }
+    })
+  },
+  /** The other processes of the share keep their states, also if the member fails before one takes over. */
+  async 'share crash'(service) {
+    const { sim, judge, random } = service
+    await withShare(service, async (share) => {
+      const [host, attached] = share.processes
+      const node = random.next() < 0.7 ? host : attached
+      judge.count(node === host ? 'crash of a host process' : 'crash of an attached process')
+      share.takeOverMs = random.below(2_500)
+      const crashed = service.idOf(node)
+      const losers = node === host ? share.processes.map((one) => service.idOf(one)) : [crashed]
+      await withFault(service, { losers, crashed, maySplit: node === host }, async () => {
+        service.crash(node)
+        await sim.until(() => share.node.isUp)
+        await sim.advance(random.below(3_000))
+        await share.attach()
+      })
+    })
+  },
+  /** The member stays alive, and its other processes serve their keys. */
+  async 'hung process of a share'(service) {
+    await withShare(service, (share) => hang(service, share.processes[service.random.below(2)]))
   },
   /** No call fails. */
   async 'slow storage'(service) {

@@ -42,8 +42,8 @@ export class Service {
   isQuiet = false
   /** While it is set, all calls go to these keys. */
   hotKeys: readonly string[] | undefined
-  /** The current process of each node. */
-  readonly #instances = new Map<string, Instance>()
+  /** The current run of each process. */
+  readonly #instances = new Map<SimulatedProcess, Instance>()
   readonly #pending = new Map<
     number,
     { readonly caller: string; readonly key: string; readonly at: number }
@@ -75,8 +75,8 @@ export class Service {
     return Array.from({ length: count }, () => holders.splice(this.random.below(holders.length), 1)).flat()
   }
 
-  idOf({ name }: SimulatedProcess): string {
-    return this.#instances.get(name)?.id ?? ''
+  idOf(node: SimulatedProcess): string {
+    return this.#instances.get(node)?.id ?? ''
   }
 
   /** The ID of the process that starts next, on this node. */
@@ -84,15 +84,16 @@ export class Service {
     return `${name}.${this.#starts + 1}`
   }
 
-  readonly program = (cluster: Cluster, { name }: SimulatedProcess): void => {
+  readonly program = (cluster: Cluster, node: SimulatedProcess): void => {
+    const { name } = node
     if (name === 'n1') return
     // The first holders have lists of each other's topics already, and add the kinds at the same moment.
     const isFirst = name !== 'n2' && !this.#hasBegun
     if (isFirst)
       void Promise.all([cluster.subscribers('other'), this.#begun.promise]).then(() =>
-        this.#start(cluster, name, LIST_KEYS),
+        this.#start(cluster, node, LIST_KEYS),
       )
-    else this.#start(cluster, name, [])
+    else this.#start(cluster, node, [])
   }
 
   async begin(): Promise<void> {
@@ -105,7 +106,7 @@ export class Service {
   async stop(nodes: readonly SimulatedProcess[]): Promise<void> {
     const stopOne = async (node: SimulatedProcess) => {
       const { cluster } = node
-      const instance = this.#instances.get(node.name)
+      const instance = this.#instances.get(node)
       if (instance !== undefined) instance.isStopping = true
       const { how, error } = await cluster.drain()
       // Beside a sick process, a drain waits in vain for its link.
@@ -167,7 +168,8 @@ export class Service {
     this.isQuiet = false
   }
 
-  #start(cluster: Cluster, name: string, firstKeys: readonly string[]): void {
+  #start(cluster: Cluster, node: SimulatedProcess, firstKeys: readonly string[]): void {
+    const { name } = node
     const id = `${name}.${++this.#starts}`
     const isHolder = name !== 'n2'
     const lists = openKinds(
@@ -178,7 +180,7 @@ export class Service {
             idleTimeout: IDLE_TIMEOUT_MS,
             concurrency: this.#concurrency,
             load: (key) => [...(this.database.get(key) ?? [])],
-            save: (key, list) => this.#save(name, key, [...list]),
+            save: (key, list) => this.#save(node, key, [...list]),
             onOpen: (key, hasState) => {
               this.judge.onOpen(id, key)
               this.onOpen?.(id, key, hasState)
@@ -189,7 +191,7 @@ export class Service {
     )
     const logs = this.logs.open(cluster, isHolder ? IDLE_TIMEOUT_MS : undefined)
     const instance = { id, lists, logs, isStopping: false }
-    this.#instances.set(name, instance)
+    this.#instances.set(node, instance)
     if (!isHolder) {
       this.#gateway = instance
       void this.#begun.promise.then(() => this.logs.watch(logs))
@@ -199,10 +201,10 @@ export class Service {
   }
 
   /** The write lands at some time during the save, also if its process is paused, but not after its end. */
-  async #save(name: string, key: string, list: readonly number[]): Promise<void> {
-    const instance = this.#instances.get(name)
+  async #save(node: SimulatedProcess, key: string, list: readonly number[]): Promise<void> {
+    const instance = this.#instances.get(node)
     const duration = Math.random() * this.#maxSaveMs
-    const land = () => this.#instances.get(name) === instance && this.database.set(key, list)
+    const land = () => this.#instances.get(node) === instance && this.database.set(key, list)
     this.saves.set(key, list)
     runOutsideProcesses(() => setTimeout(land, Math.random() * duration))
     await sleep(duration + 2)
@@ -223,7 +225,7 @@ export class Service {
 
   #kill(node: SimulatedProcess): void {
     for (const [id, { caller }] of this.#pending) if (caller === this.idOf(node)) this.#pending.delete(id)
-    this.#instances.delete(node.name)
+    this.#instances.delete(node)
     node.kill()
   }
 
