@@ -8,7 +8,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { PassThrough, type Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { describe, type TestContext, test } from 'node:test'
-import { connect as connectTls } from 'node:tls'
+import { connect as connectTls, createSecureContext } from 'node:tls'
 import { WebSocket } from 'ws'
 import { eventually } from '../../../support/eventually.ts'
 import { blocksOf } from '../../docs/pages.ts'
@@ -23,7 +23,8 @@ const PROTOCOLS = {
 }
 type Protocol = keyof typeof PROTOCOLS
 
-const UNVERIFIED = { rejectUnauthorized: false }
+/** With a context for each connection, 200 reconnects would block the clients beyond the grace of an idle one. */
+const UNVERIFIED = { rejectUnauthorized: false, secureContext: createSecureContext() }
 const LARGE_BYTES = 30_000_000
 /** This fits into the window of HTTP/2 that a browser announces, and into the kernel's buffers. */
 const MEDIUM_BYTES = 1_500_000
