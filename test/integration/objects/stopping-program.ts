@@ -1,5 +1,6 @@
 /** A holder of counters, which prints what it does. The test chooses what else the process has. */
 import { writeSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { Cluster, handleSignals } from 'folkmoot'
 import { objects } from 'folkmoot/objects'
 import { addressOf, LOAD_TOLERANT } from '../../support/local.ts'
@@ -34,6 +35,20 @@ const functions = {
       close: ({ key }) => print(`closed ${key}`),
     })
     return Promise.all(keys.map(async (key) => (await counters.request(key)).json<number>()))
+  },
+
+  /** A loop of the application that knows nothing of a drain. Without `catches`, its first error is unhandled. */
+  async callForEver(catches: boolean): Promise<void> {
+    const counters = objects(cluster, 'loop', {
+      initial: { count: 0 },
+      methods: { add: (one) => ++one.count },
+    })
+    const call = () => counters.get('방').add()
+    const loop = async (): Promise<never> => {
+      for (;;) await (catches ? call().catch(() => undefined) : call().then(() => sleep(1)))
+    }
+    await call()
+    void loop()
   },
 
   onlyCall: () => void objects(cluster, 'counters'),

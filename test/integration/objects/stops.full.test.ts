@@ -14,6 +14,17 @@ test('closes all objects at a SIGTERM for which nobody listens, and then dies of
   assert.doesNotMatch(stderr, /not saved/)
 })
 
+for (const catches of [false, true])
+  test(`dies of SIGINT while a loop that ${catches ? 'ignores' : 'does not catch'} errors calls its objects`, async (t) => {
+    const { child, calls, ended } = await startProcess(t)
+    await calls.call('hold', KEYS)
+    await calls.call('callForEver', catches)
+    child.kill('SIGINT')
+    const { status, closed, stderr } = await ended
+    assert.deepEqual([status, closed], ['SIGINT', 20])
+    assert.doesNotMatch(stderr, /RequestFailed/)
+  })
+
 test('closes all objects in a handler that awaits shutdown()', async (t) => {
   const { child, calls, ended } = await startProcess(t)
   await calls.call('shutDownAtSignal')
