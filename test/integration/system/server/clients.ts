@@ -8,8 +8,9 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { PassThrough, type Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { describe, type TestContext, test } from 'node:test'
-import { connect as connectTls, createSecureContext } from 'node:tls'
+import { connect as connectTls } from 'node:tls'
 import { WebSocket } from 'ws'
+import { deferred } from '../../../../src/util/deferred.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { blocksOf } from '../../docs/pages.ts'
 import { StoppingProcess } from './stopping-process.ts'
@@ -23,8 +24,9 @@ const PROTOCOLS = {
 }
 type Protocol = keyof typeof PROTOCOLS
 
-/** With a context for each connection, 200 reconnects would block the clients beyond the grace of an idle one. */
-const UNVERIFIED = { rejectUnauthorized: false, secureContext: createSecureContext() }
+const UNVERIFIED = { rejectUnauthorized: false }
+/** The others wait. On a busy machine, 200 reconnects would block this process beyond the grace of an idle connection. */
+const EAGER_RECONNECTS = 10
 const LARGE_BYTES = 30_000_000
 /** This fits into the window of HTTP/2 that a browser announces, and into the kernel's buffers. */
 const MEDIUM_BYTES = 1_500_000
@@ -217,7 +219,16 @@ const CLIENTS: Record<string, (trial: Trial) => Promise<void>> = {
 
   async '200 busy keep-alive connections'(trial) {
     const clients = Array.from({ length: 200 }, () => trial.client())
-    const ask = async (send: Send) => assert.equal(await text(await send('/')), 'hello')
+    const closed = new Set<Send>()
+    const allClosed = deferred()
+    const onClosed = (send: Send) => closed.add(send).size === clients.length && allClosed.resolve()
+    const ask = async (send: Send) => {
+      const response = await send('/')
+      assert.equal(await text(response), 'hello')
+      if (Object(response).headers?.connection !== 'close') return
+      onClosed(send)
+      if (closed.size > EAGER_RECONNECTS) await allClosed.promise
+    }
     await Promise.all(clients.map(ask))
     let answered = clients.length
     const endings = clients.map(async (send) => {
@@ -227,6 +238,7 @@ const CLIENTS: Record<string, (trial: Trial) => Promise<void>> = {
           answered += 1
         }
       } catch (error) {
+        onClosed(send)
         return `${Object(error).code} ${error}`
       }
     })
