@@ -56,11 +56,11 @@ describe('among real processes', { concurrency: 2 }, () => {
     assert.match(warnings.join('\n'), /^worker "worker-0" keeps failing .*timed out$/)
 
     await workers[0].call('setSilent', false)
-    await eventually(
-      'the finding ends',
-      async () => (await send({ ms: 0 })) === 'ok' && (await doctor()) === '',
-      { every: 0 },
-    )
+    await eventually('the finding ends', async () => {
+      // An avoided worker misses up to 48 jobs, and each run of doctor waits 2 s for the clocks of agents.
+      for (let i = 0; i < 50; i++) assert.equal(await send({ ms: 0 }), 'ok')
+      return (await doctor()) === ''
+    })
   })
 
   test('seven tries of an invalid job do not idle its worker while a long job holds the other', async (t) => {
