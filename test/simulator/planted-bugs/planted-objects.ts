@@ -89,7 +89,7 @@ export const OBJECT_BUGS: Readonly<Record<string, PlantedBug>> = {
   'objects: the copy with more calls loses': {
     source: 'src/objects/directory/conflicts.ts',
     changes: [['mayReplace && newer.calls > older.calls', 'false']],
-    test: ['test/simulator/objects/placement.test.ts', 'keeps the copy with more calls'],
+    test: ['test/simulator/objects/conflicts.test.ts', 'keeps the copy with more calls'],
   },
   'objects: a save does not count': {
     source: 'src/objects/activation.ts',
@@ -121,7 +121,7 @@ export const OBJECT_BUGS: Readonly<Record<string, PlantedBug>> = {
   'objects: the winner does not open again': {
     source: 'src/objects/directory/agreement.ts',
     changes: [['this.#ports.onWon(key)', 'undefined']],
-    test: ['test/simulator/objects/placement.test.ts', 'loads the winner again'],
+    test: ['test/simulator/objects/conflicts.test.ts', 'opens the winner again'],
   },
   'objects: a copy loses during its save': {
     source: 'src/objects/directory/round.ts',
@@ -178,7 +178,7 @@ export const OBJECT_BUGS: Readonly<Record<string, PlantedBug>> = {
   'objects: a round waits without a limit': {
     source: 'src/objects/directory/agreement.ts',
     changes: [['now - progressedAt >= MAX_WAIT_MS', 'false']],
-    test: ['test/unit/objects/directory/agreement.test.ts', 'waits for an unreachable member'],
+    test: ['test/unit/objects/directory/agreement.test.ts', 'waits beyond 10 s for an answer'],
   },
   'objects: the keys of a silent holder open elsewhere': {
     source: 'src/objects/directory/ownership.ts',
@@ -198,7 +198,7 @@ export const OBJECT_BUGS: Readonly<Record<string, PlantedBug>> = {
   'objects: an owner does not tell its successor who holds a key': {
     source: 'src/objects/directory/agreement.ts',
     changes: [['this.#ownership.sightingsFor(owner, this.view)', '[]']],
-    test: ['test/simulator/objects/placement.test.ts', 'opens no second copy'],
+    test: ['test/simulator/objects/hung-holder-deploys.test.ts', 'opens no key that work keeps'],
   },
   'objects: the stored keys of a silent holder wait': {
     source: 'src/objects/directory/ownership.ts',
