@@ -75,6 +75,18 @@ class Deployment {
     await this.remove(instance)
   }
 
+  /**
+   * When all stop at once, a process can end while its link to another one is still opening. That one then
+   * reports `undelivered`, which is about published messages. Unsaved objects or a late drain take precedence.
+   */
+  async drainAll(): Promise<void> {
+    const drains = [...this.running].map(async (instance) => {
+      assert.match(await instance.calls.call('drain'), /^(done|undelivered)$/)
+      await this.remove(instance)
+    })
+    await Promise.all(drains)
+  }
+
   async remove(instance: Instance): Promise<void> {
     this.running.splice(this.running.indexOf(instance), 1)
     await kill(instance.child)
@@ -193,7 +205,7 @@ test('keeps the guarantees of objects in a share, beside a single member', async
     await EPISODES[name](deployment)
     await deployment.audit()
   }
-  await Promise.all([...deployment.running].map((instance) => deployment.drain(instance)))
+  await deployment.drainAll()
   deployment.judgeHistory()
   deployment.judge.end()
   t.diagnostic(JSON.stringify(deployment.judge.counts))
