@@ -7,7 +7,7 @@
 import { backoffDelay } from '../../util/backoff.ts'
 import { BoundedMap } from '../../util/bounded-map.ts'
 import { type Control, parseControl, RETRY_MS } from '../protocol.ts'
-import { MAX_STATE_BYTES } from '../states.ts'
+import { MAX_STATE_BYTES } from '../values/kept-state.ts'
 import type { Channel, Part } from './channel.ts'
 
 const PART_BYTES = 2 ** 20

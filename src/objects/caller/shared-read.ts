@@ -1,0 +1,116 @@
+/** The watchers in this process with the same key, method and arguments. They share each read. */
+import type { Clock } from '../../cluster/object-hooks.ts'
+import { RequestFailed } from '../../errors/links.ts'
+import type { Reply, ReplyStream } from '../../links/types.ts'
+import { backoffDelay, withJitter } from '../../util/backoff.ts'
+import { STALE_CODE } from '../errors.ts'
+import { WATCH_REFRESH_MS } from '../protocol.ts'
+import { ownErrorOf, textOf } from './stubs.ts'
+import type { Watcher } from './watch-loop.ts'
+
+const RETRY_MS = { min: 20, max: 2_000 } as const
+
+export class LiveQuery {
+  readonly #clock: Clock
+  readonly #read: (signal: AbortSignal) => Promise<Reply | ReplyStream>
+  readonly #watchers = new Set<Watcher>()
+  /** They have had no result. Their first comes from a read that began after them, so it has their own writes. */
+  readonly #newcomers = new Set<Watcher>()
+  #controller = new AbortController()
+  #result: string | undefined
+  /** The member that owes the notice. */
+  #holder: string | undefined
+  #state: 'waiting' | 'reading' | 'outdated' | 'pausing' | 'ended' = 'waiting'
+  #failures = 0
+  #cancelTimer: (() => void) | undefined
+
+  constructor(clock: Clock, read: (signal: AbortSignal) => Promise<Reply | ReplyStream>) {
+    this.#clock = clock
+    this.#read = read
+  }
+
+  get hasEnded(): boolean {
+    return this.#state === 'ended'
+  }
+
+  add(watcher: Watcher): void {
+    this.#newcomers.add(watcher)
+    this.refresh()
+  }
+
+  /** It ends with its last watcher. */
+  delete(watcher: Watcher): void {
+    this.#newcomers.delete(watcher)
+    this.#watchers.delete(watcher)
+    if (this.#newcomers.size + this.#watchers.size > 0) return
+    const isReading = this.#state === 'reading' || this.#state === 'outdated'
+    this.#state = 'ended'
+    this.#cancelTimer?.()
+    if (isReading) this.#controller.abort()
+  }
+
+  /** The result may have changed. */
+  refresh(): void {
+    if (this.#state === 'reading') this.#state = 'outdated'
+    else if (this.#state === 'waiting') void this.#readOnce()
+  }
+
+  /** A process of this member will send no notice. If it is silent, it will not respond to a read either. */
+  onHolderLost(name: string, isSilent: boolean): void {
+    const isReading = this.#state === 'reading' || this.#state === 'outdated'
+    if (isReading || this.#holder === name) this.refresh()
+    if (!isReading || !isSilent) return
+    this.#controller.abort()
+    this.#controller = new AbortController()
+  }
+
+  async #readOnce(): Promise<void> {
+    const admitted = [...this.#newcomers]
+    const { signal } = this.#controller
+    this.#cancelTimer?.()
+    this.#state = 'reading'
+    try {
+      this.#onResult(await this.#read(signal), admitted)
+    } catch (failure) {
+      if (!signal.aborted) return this.#onFailure(failure, admitted)
+    }
+    this.#afterRead()
+  }
+
+  #afterRead(): void {
+    if (this.#state === 'outdated') void this.#readOnce()
+    else this.#wait('waiting', WATCH_REFRESH_MS)
+  }
+
+  #wait(state: 'waiting' | 'pausing', milliseconds: number): void {
+    if (this.hasEnded) return
+    this.#state = state
+    this.#cancelTimer = this.#clock.idleTimer(milliseconds, () => void this.#readOnce())
+  }
+
+  #onResult(reply: Reply | ReplyStream, admitted: readonly Watcher[]): void {
+    const result = textOf(reply)
+    if (result !== this.#result) for (const watcher of this.#watchers) watcher.show(result)
+    this.#result = result
+    this.#holder = reply.from
+    this.#failures = 0
+    for (const watcher of admitted) {
+      if (!this.#newcomers.delete(watcher)) continue
+      this.#watchers.add(watcher)
+      watcher.show(result)
+    }
+  }
+
+  #onFailure(failure: unknown, admitted: readonly Watcher[]): void {
+    const error = ownErrorOf(failure) ?? failure
+    const isOfCall = error instanceof RequestFailed
+    // A first result fails like a call, except that a read is safe to repeat.
+    const isRepeatable = isOfCall && (error.reason === 'broken' || error.cause?.code === STALE_CODE)
+    if (!isOfCall) for (const watcher of this.#watchers) watcher.fail(error)
+    if (!isRepeatable) for (const watcher of admitted) watcher.fail(error)
+    this.#wait(
+      'pausing',
+      withJitter(backoffDelay(this.#failures++, RETRY_MS.min, RETRY_MS.max), Math.random()),
+    )
+  }
+}

@@ -1,0 +1,210 @@
+/**
+ * The alarms of the keys that have a slot in this process. One that is due stays so until it has run, and the
+ * table rings it at the first step at which its object serves. Stored keys without a slot are opened by
+ * `alarm-poll.ts`.
+ *
+ * The times are those of `Date.now()`, as the application sees it.
+ */
+import type { Clock } from '../../../cluster/object-hooks.ts'
+import type { RunInContext } from '../../../util/async-context.ts'
+import { backoffDelay, withJitter } from '../../../util/backoff.ts'
+import { BoundedMap } from '../../../util/bounded-map.ts'
+import { messageOf } from '../../../util/error-text.ts'
+import type { Activation, ObjectSlot } from '../../activation/activation.ts'
+import type { TrackedState } from '../../activation/tracked-state.ts'
+import type { Reports } from '../../reports.ts'
+import type { Settings } from '../../settings.ts'
+import { AlarmContext } from '../received-calls.ts'
+import { AlarmHeap } from './alarm-heap.ts'
+
+/** An alarm counts as late after this time. */
+export const LATE_MS = 5_000
+/** Later alarms have no timer. The holder's tick finds them, also after a step of the wall clock. */
+const MAX_TIMER_MS = 2_000
+const MAX_ALARMS_PER_TURN = 1_024
+/** With jitter, the first retry comes after 1 to 2 s. */
+const RETRY_MS = { min: 2_000, max: 600_000 } as const
+/** The oldest is forgotten, and its backoff begins anew. */
+const MAX_FAILING_KEYS = 100_000
+const NEVER_ABORTED = new AbortController().signal
+
+export interface AlarmsContext {
+  readonly settings: Settings
+  readonly reports: Reports
+  readonly clock: Clock
+  readonly inContext: RunInContext
+  readonly self: string
+  /** Takes the step that is due for a slot. */
+  step(slot: ObjectSlot): void
+}
+
+interface Failure {
+  readonly count: number
+  readonly retryAt: number
+  readonly problem: string
+}
+
+export class Alarms {
+  /** By key, since a failure can close the object. */
+  readonly failures = new BoundedMap<string, Failure>(MAX_FAILING_KEYS)
+  readonly #context: AlarmsContext
+  readonly #heap = new AlarmHeap<ObjectSlot>()
+  readonly #due = new Set<ObjectSlot>()
+  readonly #ringing = new Map<ObjectSlot, Promise<void>>()
+  #timer: { readonly time: number; readonly cancel: () => void } | undefined
+  #isStopped = false
+
+  constructor(context: AlarmsContext) {
+    this.#context = context
+  }
+
+  /** The keys whose alarms are late, or have failed and wait for their retry. */
+  overdue(): string[] {
+    const lateAt = Date.now() - LATE_MS
+    const late = [...this.#due].filter(({ alarm = lateAt }) => alarm < lateAt).map(({ key }) => key)
+    return [...new Set([...this.failures.keys(), ...late])]
+  }
+
+  /** Without `alarm`, a time is only passed on, since a newer version of the application may have set it. */
+  set(slot: ObjectSlot, time: number | undefined): void {
+    if (time === slot.alarm) return
+    slot.alarm = time
+    this.#due.delete(slot)
+    if (time === undefined || this.#context.settings.alarm === undefined) return this.#heap.remove(slot)
+    this.#heap.place(slot)
+    this.#arm()
+  }
+
+  isDue(slot: ObjectSlot): boolean {
+    return slot.alarm !== undefined && this.#due.has(slot) && !this.#ringing.has(slot)
+  }
+
+  /** The alarm takes its turn among the calls. */
+  ring(activation: Activation): void {
+    const { slot } = activation
+    // The call begins after an `await`, so that it runs neither inside a step nor in the context of another call.
+    this.#ringing.set(
+      slot,
+      this.#context.inContext(() => this.#ring(activation)),
+    )
+  }
+
+  /** Resolves when the alarm of a slot has run, if it is due. */
+  ringNow(slot: ObjectSlot): Promise<void> | undefined {
+    if (slot.heapIndex >= 0 && Number(slot.alarm) <= Date.now()) this.#onDue(slot)
+    return this.#ringing.get(slot)
+  }
+
+  /** Whether an earlier failure still delays this key. */
+  isDelayed(key: string, until: number): boolean {
+    return (this.failures.get(key)?.retryAt ?? 0) > until
+  }
+
+  /** Returns the time of the next attempt. */
+  onFailed(key: string, problem: string): number {
+    const count = (this.failures.get(key)?.count ?? 0) + 1
+    const delay = withJitter(backoffDelay(count - 1, RETRY_MS.min, RETRY_MS.max), Math.random())
+    const retryAt = Date.now() + Math.round(delay)
+    this.failures.set(key, { count, retryAt, problem })
+    return retryAt
+  }
+
+  /** The object of a due alarm has not opened. */
+  onOpenFailed(slot: ObjectSlot): void {
+    if (this.#due.has(slot)) this.set(slot, this.onFailed(slot.key, 'its object does not open'))
+  }
+
+  tick(): void {
+    // Such an alarm has moved to another process, or a call has ended its reason.
+    const endedAt = Date.now() - LATE_MS
+    const ringing = new Set(Array.from(this.failures.size > 0 ? this.#ringing.keys() : [], ({ key }) => key))
+    for (const [key, { retryAt }] of this.failures)
+      if (retryAt < endedAt && !ringing.has(key)) this.failures.delete(key)
+    this.#fire()
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#timer?.cancel()
+  }
+
+  #arm(): void {
+    const time = this.#heap.earliest?.alarm
+    if (time === undefined || this.#isStopped || time >= (this.#timer?.time ?? Number.POSITIVE_INFINITY))
+      return
+    const delay = time - Date.now()
+    if (delay > MAX_TIMER_MS) return
+    this.#timer?.cancel()
+    this.#timer = { time, cancel: this.#context.clock.idleTimer(Math.max(0, delay), () => this.#fire()) }
+  }
+
+  #fire(): void {
+    const now = Date.now()
+    this.#timer?.cancel()
+    this.#timer = undefined
+    for (let count = 0; count < MAX_ALARMS_PER_TURN; count++) {
+      const slot = this.#heap.earliest
+      if (slot === undefined || Number(slot.alarm) > now) break
+      this.#onDue(slot)
+    }
+    this.#arm()
+  }
+
+  #onDue(slot: ObjectSlot): void {
+    this.#heap.remove(slot)
+    this.#due.add(slot)
+    this.#context.step(slot)
+  }
+
+  async #ring(activation: Activation): Promise<void> {
+    const { slot, calls, changes } = activation
+    const { self: caller } = this.#context
+    const run = () => changes.tracked && this.#run(activation, changes.tracked)
+    await undefined
+    try {
+      if (activation.isServing)
+        await calls.add({ key: slot.key, type: 'alarm', caller, signal: NEVER_ABORTED, run })
+    } catch {
+      // `#run` has reported a failure of the alarm. After any other, the alarm is still in the state.
+    }
+    this.#ringing.delete(slot)
+    // Its next time can be the same, so it returns to the heap in any case.
+    const time = slot.activation === activation && activation.isServing ? changes.tracked?.alarm : slot.alarm
+    this.set(slot, undefined)
+    this.set(slot, time)
+  }
+
+  async #run(activation: Activation, state: TrackedState): Promise<void> {
+    const { settings, reports } = this.#context
+    const { slot, changes, gate } = activation
+    const isDue = (): boolean => state.alarm !== undefined && state.alarm <= Date.now()
+    // An alarm acts only on a state that is stored, so it can safely tell others of that state.
+    await state.confirm()
+    if (gate.isBroken || !isDue()) return
+    try {
+      // An operator, or a version of the application without this alarm, may have ended its reason.
+      if (state.wantsAlarm(changes.value)) {
+        reports.countAlarm(Number(state.alarm) < Date.now() - LATE_MS)
+        await settings.alarm?.call(new AlarmContext(activation), changes.value)
+      }
+      if (gate.isBroken) return
+      if (!state.acceptAfterAlarm(changes.source) && isDue())
+        throw new Error('it has changed nothing, so alarmAt still returns a past time')
+      this.#afterStored(slot.key, state.flush())
+    } catch (error) {
+      reports.onFailed('alarm', slot.key, error, 'It runs again later')
+      if (!gate.isBroken) {
+        state.retryAlarmAt(this.onFailed(slot.key, messageOf(error)))
+        this.set(slot, state.alarm)
+      }
+      throw error
+    }
+  }
+
+  /** An alarm whose result is not stored is still due in its row, and would run again at each poll. */
+  #afterStored(key: string, stored: Promise<void> | undefined): void {
+    const onStored = (): void => void this.failures.delete(key)
+    if (stored === undefined) onStored()
+    else stored.then(onStored, (error) => this.onFailed(key, messageOf(error)))
+  }
+}
