@@ -2,10 +2,10 @@
 import { onAbort } from '../../util/abort-signals.ts'
 import { DONE, openSource, type Source } from '../../util/async-iterable.ts'
 import { throwInStream } from '../errors.ts'
-import { detachData, type Gate, snapshotOf } from './output-gate.ts'
+import { detachData, type OutputGate, snapshotOf } from './output-gate.ts'
 
 export interface StreamPorts {
-  readonly gate: Gate
+  readonly gate: OutputGate
   /** Aborts when the caller no longer reads. */
   readonly signal: AbortSignal
   unpin(): void

@@ -15,7 +15,7 @@ export interface Confirmations {
   flush(): Promise<void> | undefined
 }
 
-export class Gate {
+export class OutputGate {
   readonly #state: Confirmations | undefined
   #errorOf: (() => Error) | undefined
   /** The open streams. */

@@ -1,4 +1,4 @@
-/** The watchers in this process with the same key, method and arguments. They share each read. */
+/** The loops in this process with the same key, method and arguments. They share each read. */
 import type { Clock } from '../../cluster/object-hooks.ts'
 import { RequestFailed } from '../../errors/links.ts'
 import type { Reply, ReplyStream } from '../../links/types.ts'
@@ -6,19 +6,19 @@ import { backoffDelay, withJitter } from '../../util/backoff.ts'
 import { STALE_CODE } from '../errors.ts'
 import { WATCH_REFRESH_MS } from '../protocol.ts'
 import { ownErrorOf, textOf } from './stubs.ts'
-import type { Watcher } from './watch-loop.ts'
+import type { WatchLoop } from './watch-loop.ts'
 
 const RETRY_MS = { min: 20, max: 2_000 } as const
 
-export class LiveQuery {
+export class SharedRead {
   readonly #clock: Clock
   readonly #read: (signal: AbortSignal) => Promise<Reply | ReplyStream>
-  readonly #watchers = new Set<Watcher>()
+  readonly #loops = new Set<WatchLoop>()
   /** They have had no result. Their first comes from a read that began after them, so it has their own writes. */
-  readonly #newcomers = new Set<Watcher>()
+  readonly #newcomers = new Set<WatchLoop>()
   #controller = new AbortController()
   #result: string | undefined
-  /** The member that owes the notice. */
+  /** The member that owes the update. */
   #holder: string | undefined
   #state: 'waiting' | 'reading' | 'outdated' | 'pausing' | 'ended' = 'waiting'
   #failures = 0
@@ -33,16 +33,16 @@ export class LiveQuery {
     return this.#state === 'ended'
   }
 
-  add(watcher: Watcher): void {
-    this.#newcomers.add(watcher)
+  add(loop: WatchLoop): void {
+    this.#newcomers.add(loop)
     this.refresh()
   }
 
-  /** It ends with its last watcher. */
-  delete(watcher: Watcher): void {
-    this.#newcomers.delete(watcher)
-    this.#watchers.delete(watcher)
-    if (this.#newcomers.size + this.#watchers.size > 0) return
+  /** It ends with its last loop. */
+  delete(loop: WatchLoop): void {
+    this.#newcomers.delete(loop)
+    this.#loops.delete(loop)
+    if (this.#newcomers.size + this.#loops.size > 0) return
     const isReading = this.#state === 'reading' || this.#state === 'outdated'
     this.#state = 'ended'
     this.#cancelTimer?.()
@@ -55,7 +55,7 @@ export class LiveQuery {
     else if (this.#state === 'waiting') void this.#readOnce()
   }
 
-  /** A process of this member will send no notice. If it is silent, it will not respond to a read either. */
+  /** A process of this member will send no update. If it is silent, it will not respond to a read either. */
   onHolderLost(name: string, isSilent: boolean): void {
     const isReading = this.#state === 'reading' || this.#state === 'outdated'
     if (isReading || this.#holder === name) this.refresh()
@@ -88,26 +88,26 @@ export class LiveQuery {
     this.#cancelTimer = this.#clock.idleTimer(milliseconds, () => void this.#readOnce())
   }
 
-  #onResult(reply: Reply | ReplyStream, admitted: readonly Watcher[]): void {
+  #onResult(reply: Reply | ReplyStream, admitted: readonly WatchLoop[]): void {
     const result = textOf(reply)
-    if (result !== this.#result) for (const watcher of this.#watchers) watcher.show(result)
+    if (result !== this.#result) for (const loop of this.#loops) loop.show(result)
     this.#result = result
     this.#holder = reply.from
     this.#failures = 0
-    for (const watcher of admitted) {
-      if (!this.#newcomers.delete(watcher)) continue
-      this.#watchers.add(watcher)
-      watcher.show(result)
+    for (const loop of admitted) {
+      if (!this.#newcomers.delete(loop)) continue
+      this.#loops.add(loop)
+      loop.show(result)
     }
   }
 
-  #onFailure(failure: unknown, admitted: readonly Watcher[]): void {
+  #onFailure(failure: unknown, admitted: readonly WatchLoop[]): void {
     const error = ownErrorOf(failure) ?? failure
     const isOfCall = error instanceof RequestFailed
     // A first result fails like a call, except that a read is safe to repeat.
     const isRepeatable = isOfCall && (error.reason === 'broken' || error.cause?.code === STALE_CODE)
-    if (!isOfCall) for (const watcher of this.#watchers) watcher.fail(error)
-    if (!isRepeatable) for (const watcher of admitted) watcher.fail(error)
+    if (!isOfCall) for (const loop of this.#loops) loop.fail(error)
+    if (!isRepeatable) for (const loop of admitted) loop.fail(error)
     this.#wait(
       'pausing',
       withJitter(backoffDelay(this.#failures++, RETRY_MS.min, RETRY_MS.max), Math.random()),

@@ -3,8 +3,8 @@ import { DONE, type Source } from '../../util/async-iterable.ts'
 import { type Deferred, deferred } from '../../util/deferred.ts'
 import { decode } from '../values/encoding.ts'
 
-export class Watcher implements Source {
-  readonly #join: (watcher: Watcher) => () => void
+export class WatchLoop implements Source {
+  readonly #join: (watcher: WatchLoop) => () => void
   #leave: (() => void) | undefined
   /** Encoded, so that each loop gets a copy of its own. */
   #latest: string | undefined
@@ -14,7 +14,7 @@ export class Watcher implements Source {
   #changed: Deferred<void> | undefined
 
   /** `join` is called at the first read. It can throw, and returns a function that undoes it. */
-  constructor(join: (watcher: Watcher) => () => void) {
+  constructor(join: (watcher: WatchLoop) => () => void) {
     this.#join = join
   }
 

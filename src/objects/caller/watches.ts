@@ -1,5 +1,5 @@
 /**
- * `watch()`: a method that is called again whenever its result may have changed. That is after a notice of
+ * `watch()`: a method that is called again whenever its result may have changed. That is after an update of
  * its holder (`holder/watch-updates.ts`), after the loss of that holder, and at the latest after 30 s.
  */
 import type { Cluster } from '../../cluster/cluster.ts'
@@ -14,12 +14,12 @@ import type { Topics } from '../protocol.ts'
 import type { Reports } from '../reports.ts'
 import type { WatchOptions } from '../types.ts'
 import type { Caller } from './caller.ts'
-import { LiveQuery } from './shared-read.ts'
+import { SharedRead } from './shared-read.ts'
 import { encodeCall, stubOf } from './stubs.ts'
-import { Watcher } from './watch-loop.ts'
+import { WatchLoop } from './watch-loop.ts'
 
 /** For one kind in one process. A further loop fails with `full`. */
-export const MAX_WATCHERS = 100_000
+export const MAX_WATCH_LOOPS = 100_000
 
 interface WatchesContext {
   readonly cluster: Cluster
@@ -33,8 +33,8 @@ export class Watches {
   readonly #context: WatchesContext
   readonly #internals: ClusterInternals
   /** By key, and by the encoded call. */
-  readonly #queries = new Map<string, Map<string, LiveQuery>>()
-  #notices: Subscription | undefined
+  readonly #reads = new Map<string, Map<string, SharedRead>>()
+  #updates: Subscription | undefined
   #size = 0
 
   constructor(context: WatchesContext) {
@@ -54,22 +54,22 @@ export class Watches {
       throw new InvalidArgument('watch: signal must be an AbortSignal')
     return stubOf((method, args) => {
       const call = encodeCall(method, args)
-      return new Watcher((watcher) => this.#join(watcher, key, method, call, signal))
+      return new WatchLoop((loop) => this.#join(loop, key, method, call, signal))
     })
   }
 
-  /** Others may serve the keys of a silent holder, which then sends no notice either. */
+  /** Others may serve the keys of a silent holder, which then sends no update either. */
   onView(before: View, view: View): void {
     for (const [id, { name }] of before.holders) {
       const isSilent = before.hears(id) && view.silent.includes(id)
       if (!isSilent && view.holders.has(id)) continue
-      for (const queries of this.#queries.values())
-        for (const query of queries.values()) query.onHolderLost(name, isSilent)
+      for (const reads of this.#reads.values())
+        for (const read of reads.values()) read.onHolderLost(name, isSilent)
     }
   }
 
   #join(
-    watcher: Watcher,
+    loop: WatchLoop,
     key: string,
     method: string,
     call: string,
@@ -78,41 +78,41 @@ export class Watches {
     const { closed, objectHooks: hooks } = this.#internals
     const { topics } = this.#context
     if (signal?.aborted || closed.aborted) {
-      watcher.end()
+      loop.end()
       return () => undefined
     }
-    if (this.#size >= MAX_WATCHERS) {
-      const detail = `this process has ${MAX_WATCHERS} watches of the kind`
+    if (this.#size >= MAX_WATCH_LOOPS) {
+      const detail = `this process has ${MAX_WATCH_LOOPS} watches of the kind`
       throw new RequestFailed({ member: undefined, topic: topics.watches }, 'full', false, detail)
     }
-    this.#notices ??= hooks.subscribe(topics.notices, (notice) => this.#onNotice(notice))
-    const queries = this.#queries.get(key) ?? new Map<string, LiveQuery>()
-    const query = queries.get(call) ?? this.#createQuery(key, method, call)
-    const listeners = [closed, ...(signal ? [signal] : [])].map((one) => onAbort(one, () => watcher.end()))
-    this.#queries.set(key, queries.set(call, query))
+    this.#updates ??= hooks.subscribe(topics.updates, (update) => this.#onUpdate(update))
+    const reads = this.#reads.get(key) ?? new Map<string, SharedRead>()
+    const read = reads.get(call) ?? this.#createRead(key, method, call)
+    const listeners = [closed, ...(signal ? [signal] : [])].map((one) => onAbort(one, () => loop.end()))
+    this.#reads.set(key, reads.set(call, read))
     this.#size += 1
-    query.add(watcher)
+    read.add(loop)
     return () => {
       for (const remove of listeners) remove()
       this.#size -= 1
-      query.delete(watcher)
-      if (query.hasEnded && queries.delete(call) && queries.size === 0) this.#queries.delete(key)
+      read.delete(loop)
+      if (read.hasEnded && reads.delete(call) && reads.size === 0) this.#reads.delete(key)
     }
   }
 
-  /** A shared read belongs to the trace of none of its watchers. */
-  #createQuery(key: string, method: string, call: string): LiveQuery {
+  /** A shared read belongs to the trace of none of its loops. */
+  #createRead(key: string, method: string, call: string): SharedRead {
     const { name, topics, caller, reports } = this.#context
     const { clock, inContext } = this.#internals.objectHooks
     const details = { method: `${name}/${method}`, isBackground: true }
-    return new LiveQuery(clock, (signal) => {
+    return new SharedRead(clock, (signal) => {
       reports.count('watch-reads')
       return inContext(() => caller.call(topics.watches, key, call, { signal }, details))
     })
   }
 
-  #onNotice(notice: Message): void {
-    for (const key of notice.json<string[]>())
-      for (const query of this.#queries.get(key)?.values() ?? []) query.refresh()
+  #onUpdate(update: Message): void {
+    for (const key of update.json<string[]>())
+      for (const read of this.#reads.get(key)?.values() ?? []) read.refresh()
   }
 }

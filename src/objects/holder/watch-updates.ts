@@ -12,7 +12,7 @@ import { WATCH_REFRESH_MS } from '../protocol.ts'
 const MAX_KEYS_PER_NOTICE = 4_096
 const RETRY_MS = 1_000
 
-export class Notices {
+export class WatchUpdates {
   readonly #hooks: ObjectHooks
   readonly #topic: string
   /** The IDs of processes, by the key of an open object. */

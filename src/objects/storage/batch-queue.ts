@@ -8,13 +8,13 @@ const MAX_BATCH_KEYS = 1_024
 /** A batch ends with the item that exceeds this. */
 const MAX_BATCH_BYTES = 4 * 2 ** 20
 
-interface LaneItem {
+interface BatchItem {
   readonly key: string
   readonly changedBytes?: number
 }
 
 /** Each open object has at most one item here, which bounds the queue. */
-export class BatchLane<Item extends LaneItem> {
+export class BatchQueue<Item extends BatchItem> {
   readonly #queue = new Fifo<Item>()
   readonly #defer: (run: () => void) => void
   readonly #run: (batch: readonly Item[]) => Promise<void>

@@ -12,7 +12,7 @@ import { refusedByStorage, staleCopy, unknownOutcome } from '../errors.ts'
 import { RETRY_MS, refusal } from '../protocol.ts'
 import type { Reports } from '../reports.ts'
 import type { ObjectStorage, StateChange, StoredRow } from '../storage-types.ts'
-import { BatchLane } from './batch-queue.ts'
+import { BatchQueue } from './batch-queue.ts'
 import type { Row } from './row.ts'
 
 /** An abandoned attempt can still have its rows locked, so that the next ones are refused for a while. */
@@ -45,15 +45,15 @@ export class StorageBatches {
   /** Since the last write that has succeeded. */
   failedWrites = 0
   readonly #context: BatchesContext
-  readonly #loads: BatchLane<Load>
-  readonly #commits: BatchLane<Row>
+  readonly #loads: BatchQueue<Load>
+  readonly #commits: BatchQueue<Row>
   /** The last error of each task that has not succeeded since. */
   readonly #outages = new Map<Task, string>()
 
   constructor(context: BatchesContext) {
     this.#context = context
-    this.#loads = new BatchLane(context.defer, (loads) => this.#load(loads))
-    this.#commits = new BatchLane(context.defer, (rows) => this.#commit(rows))
+    this.#loads = new BatchQueue(context.defer, (loads) => this.#load(loads))
+    this.#commits = new BatchQueue(context.defer, (rows) => this.#commit(rows))
   }
 
   /** Why the storage is unavailable. Meanwhile no call starts, so nothing piles up. */

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { BatchLane } from '../../../../src/objects/storage/batch-queue.ts'
+import { BatchQueue } from '../../../../src/objects/storage/batch-queue.ts'
 
 const MIB = 2 ** 20
 
@@ -18,9 +18,9 @@ function setUp() {
     batches.push(batch)
     return new Promise<void>((resolve) => (finish = resolve))
   }
-  const lane = new BatchLane<Item>(queueMicrotask, run)
+  const queue = new BatchQueue<Item>(queueMicrotask, run)
   const add = (...items: Item[]) => {
-    for (const item of items) lane.add(item)
+    for (const item of items) queue.add(item)
     return nextTurn()
   }
   const next = () => {
@@ -28,7 +28,7 @@ function setUp() {
     return nextTurn()
   }
   return {
-    lane,
+    queue,
     batches,
     add,
     next,
@@ -37,17 +37,17 @@ function setUp() {
 }
 
 test('runs one batch at a time, and the next takes all that has gathered', async () => {
-  const { lane, add, next, keys } = setUp()
+  const { queue, add, next, keys } = setUp()
   await add({ key: 'a' }, { key: 'b' })
   await add({ key: 'c' })
   await add({ key: '방' })
   assert.deepEqual(keys(), ['ab'])
-  assert.equal(lane.size, 4)
+  assert.equal(queue.size, 4)
   await next()
-  assert.equal(lane.size, 2)
+  assert.equal(queue.size, 2)
   await next()
   assert.deepEqual(keys(), ['ab', 'c방'])
-  assert.equal(lane.size, 0)
+  assert.equal(queue.size, 0)
   await add({ key: 'd' })
   assert.deepEqual(keys(), ['ab', 'c방', 'd'])
 })
