@@ -5,8 +5,8 @@
 export { InvalidArgument } from '../errors/errors.ts'
 export { formatIp, parseIp } from './address.ts'
 export type { Body, Table, Text, Value } from './messages/table-codec.ts'
-export { type DecodeOptions, decodePacket, decodeSerf, decodeStream } from './objects/decode.ts'
-export { type EncodeOptions, encodeSerf, encodeTree } from './objects/encode.ts'
+export { type DecodeOptions, decodePacket, decodeSerf, decodeStream } from './trees/decode.ts'
+export { type EncodeOptions, encodeSerf, encodeTree } from './trees/encode.ts'
 export {
   type Carrier,
   type SerfTree,
@@ -15,4 +15,4 @@ export {
   stopsIn,
   type Tree,
   toJson,
-} from './objects/types.ts'
+} from './trees/types.ts'

@@ -16,9 +16,9 @@ import {
   SERF_SPECS,
 } from '../../src/wire/messages/fields.ts'
 import { Writer } from '../../src/wire/msgpack/writer.ts'
-import { decodePacket, decodeStream } from '../../src/wire/objects/decode.ts'
-import { encodeTree } from '../../src/wire/objects/encode.ts'
-import type { Tree } from '../../src/wire/objects/types.ts'
+import { decodePacket, decodeStream } from '../../src/wire/trees/decode.ts'
+import { encodeTree } from '../../src/wire/trees/encode.ts'
+import type { Tree } from '../../src/wire/trees/types.ts'
 import { utf8 } from './text.ts'
 import { fromHex, inputVectors, memberlistVectors, serfVectors } from './vectors.ts'
 

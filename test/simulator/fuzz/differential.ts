@@ -26,13 +26,8 @@ import {
   readUserEvent,
   UserEventCursor,
 } from '../../../src/wire/messages/user-events.ts'
-import {
-  type DecodeOptions,
-  decodePacket,
-  decodeSerf,
-  decodeStream,
-} from '../../../src/wire/objects/decode.ts'
-import type { SerfTree, Tree } from '../../../src/wire/objects/types.ts'
+import { type DecodeOptions, decodePacket, decodeSerf, decodeStream } from '../../../src/wire/trees/decode.ts'
+import type { SerfTree, Tree } from '../../../src/wire/trees/types.ts'
 import type { Leaf, Tally } from './targets.ts'
 
 /** A body as the codec of the actors reads it: its fields, or undefined if it is malformed. */

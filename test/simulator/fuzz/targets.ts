@@ -29,15 +29,10 @@ import {
   UserEventCursor,
 } from '../../../src/wire/messages/user-events.ts'
 import { Malformed, Reader } from '../../../src/wire/msgpack/reader.ts'
-import {
-  type DecodeOptions,
-  decodePacket,
-  decodeSerf,
-  decodeStream,
-} from '../../../src/wire/objects/decode.ts'
-import { encodeSerf, encodeTree } from '../../../src/wire/objects/encode.ts'
-import { stopsIn } from '../../../src/wire/objects/types.ts'
 import { decodeTags } from '../../../src/wire/tags.ts'
+import { type DecodeOptions, decodePacket, decodeSerf, decodeStream } from '../../../src/wire/trees/decode.ts'
+import { encodeSerf, encodeTree } from '../../../src/wire/trees/encode.ts'
+import { stopsIn } from '../../../src/wire/trees/types.ts'
 import { endOfValue, unfold } from './naive.ts'
 
 /** The framing of a member, and the same settings for the object codec. */

@@ -21,8 +21,8 @@ import {
 } from '../../../src/wire/messages/event-repair.ts'
 import type { SlotEvent } from '../../../src/wire/messages/push-pull-state.ts'
 import { readUserEvent, UserEventCursor } from '../../../src/wire/messages/user-events.ts'
-import { decodeSerf } from '../../../src/wire/objects/decode.ts'
-import { encodeSerf } from '../../../src/wire/objects/encode.ts'
+import { decodeSerf } from '../../../src/wire/trees/decode.ts'
+import { encodeSerf } from '../../../src/wire/trees/encode.ts'
 import { utf8 } from '../text.ts'
 import { alive, LoneGossip, OLD_VERSIONS, userEvent, VERSIONS } from './gossip-alone.ts'
 

@@ -14,7 +14,7 @@ import {
   readUserEvent,
   UserEventCursor,
 } from '../../../src/wire/messages/user-events.ts'
-import { encodeTree } from '../../../src/wire/objects/encode.ts'
+import { encodeTree } from '../../../src/wire/trees/encode.ts'
 import { asBytes } from '../fuzz-inputs.ts'
 
 const SIZE = 65_000

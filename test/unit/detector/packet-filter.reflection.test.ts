@@ -6,7 +6,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MAX_REDIRECTED_ACKS } from '../../../src/detector/packet-filter.ts'
 import { MAX_INDIRECT_PINGS } from '../../../src/detector/probe/indirect-pings.ts'
-import { encodeTree } from '../../../src/wire/objects/encode.ts'
+import { encodeTree } from '../../../src/wire/trees/encode.ts'
 import { LoneDetector } from '../../support/actors/detector-alone.ts'
 
 const ping = (SeqNo: number, SourceAddr: number[], SourcePort = 9) =>

@@ -6,7 +6,7 @@ import { eachMessage } from '../../../src/mail/message-batches.ts'
 import { makeCompound } from '../../../src/wire/framing/packet.ts'
 import { MESSAGE } from '../../../src/wire/message-types.ts'
 import type { Body } from '../../../src/wire/messages/table-codec.ts'
-import { encodeTree } from '../../../src/wire/objects/encode.ts'
+import { encodeTree } from '../../../src/wire/trees/encode.ts'
 import { LoneDetector } from '../../support/actors/detector-alone.ts'
 import { alive, dead, suspect } from '../../support/actors/gossip-alone.ts'
 

@@ -10,7 +10,7 @@ import { isActive, NODE_STATE } from '../../../../src/gossip/table/protocol-rule
 import { SeededRandom } from '../../../../src/util/random.ts'
 import { writeStream } from '../../../../src/wire/framing/stream-writer.ts'
 import { writePing } from '../../../../src/wire/messages/pings.ts'
-import { decodeStream } from '../../../../src/wire/objects/decode.ts'
+import { decodeStream } from '../../../../src/wire/trees/decode.ts'
 import {
   alive,
   dead,

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { STATE } from '../../../../src/wire/message-types.ts'
-import { encodeTree } from '../../../../src/wire/objects/encode.ts'
+import { encodeTree } from '../../../../src/wire/trees/encode.ts'
 import {
   alive,
   dead,

@@ -11,8 +11,8 @@ import { writePushPullHeader, writePushPullNode } from '../../../../src/wire/mes
 import { readError, writeError } from '../../../../src/wire/messages/pings.ts'
 import { type EventSlot, writePushPullState } from '../../../../src/wire/messages/push-pull-state.ts'
 import { Writer } from '../../../../src/wire/msgpack/writer.ts'
-import { decodeStream } from '../../../../src/wire/objects/decode.ts'
 import { encodeTags } from '../../../../src/wire/tags.ts'
+import { decodeStream } from '../../../../src/wire/trees/decode.ts'
 import {
   alive,
   dead,

@@ -10,7 +10,7 @@ import {
   streamToClose,
 } from '../../../../src/gossip/streams/stream-limits.ts'
 import type { ToGossip } from '../../../../src/mail/mail.ts'
-import { encodeTree } from '../../../../src/wire/objects/encode.ts'
+import { encodeTree } from '../../../../src/wire/trees/encode.ts'
 import { LoneGossip } from '../../../support/actors/gossip-alone.ts'
 
 const stream = (ip: string, received = 0, isSettled = false) => ({ ip, received, isSettled, isOver: false })

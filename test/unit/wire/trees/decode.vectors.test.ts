@@ -51,10 +51,10 @@ import {
 } from '../../../../src/wire/messages/user-events.ts'
 import { Reader } from '../../../../src/wire/msgpack/reader.ts'
 import { Writer } from '../../../../src/wire/msgpack/writer.ts'
-import { decodePacket, decodeSerf, decodeStream } from '../../../../src/wire/objects/decode.ts'
-import { encodeSerf, encodeTree } from '../../../../src/wire/objects/encode.ts'
-import { type SerfTree, stopsIn, type Tree, toJson } from '../../../../src/wire/objects/types.ts'
 import { decodeTags, encodeTags } from '../../../../src/wire/tags.ts'
+import { decodePacket, decodeSerf, decodeStream } from '../../../../src/wire/trees/decode.ts'
+import { encodeSerf, encodeTree } from '../../../../src/wire/trees/encode.ts'
+import { type SerfTree, stopsIn, type Tree, toJson } from '../../../../src/wire/trees/types.ts'
 import { utf8 } from '../../../support/text.ts'
 import { fromHex, memberlistVectors, serfVectors, toHex } from '../../../support/vectors.ts'
 
