@@ -11,10 +11,10 @@ export interface DispatchEnvironment {
   random: Random
   gossip: Mailbox<ToGossip>
   /**
-   * Sends events or mirror updates to a facade. Slot 0 is the local one, others belong to attached
+   * Sends events or mirror updates to a facade. Index 0 is the local one, others belong to attached
    * processes.
    */
-  deliver(mail: EventDelivery | MirrorUpdate, slot: number): void
+  deliver(mail: EventDelivery | MirrorUpdate, processIndex: number): void
   /** Sends the responses to an application's query, or its end, to the facade. */
   query(mail: QueryProgress): void
   /**

@@ -42,7 +42,7 @@ const MAX_TIMEOUT_MS = 3_600_000
 interface OpenQuery {
   origin: QueryOrigin
   deadline: number
-  /** The slots of the processes that have responded. Only the first response was sent. */
+  /** The indexes of the processes that have responded. Only the first response was sent. */
   answeredBy: readonly number[]
 }
 
@@ -99,14 +99,14 @@ export class IncomingQueries implements TimedComponent {
   }
 
   /** Sends the response of the application. Returns the error, if there is one. */
-  respond(lamportTime: number, id: number, payload: Uint8Array, slot = 0): FolkmootError | undefined {
+  respond(lamportTime: number, id: number, payload: Uint8Array, processIndex = 0): FolkmootError | undefined {
     const { clock, settings, counters } = this.#context
     const open = this.#open.get(keyOf(lamportTime, id))
     if (open === undefined || clock.now > open.deadline) return new QueryExpired()
     const { answeredBy } = open
-    if (answeredBy.includes(slot)) return new QueryAnswered()
+    if (answeredBy.includes(processIndex)) return new QueryAnswered()
     if (answeredBy.length > 0) {
-      open.answeredBy = [...answeredBy, slot]
+      open.answeredBy = [...answeredBy, processIndex]
       return undefined
     }
     const outcome = this.#responses.send(open.origin, payload)
@@ -116,7 +116,7 @@ export class IncomingQueries implements TimedComponent {
       if (outcome.bytes > limit) return new ResponseTooLarge(outcome.bytes, limit)
       return new PacketTooLarge(outcome.bytes + 1, maxDirectMessageBytes(settings))
     }
-    open.answeredBy = [slot]
+    open.answeredBy = [processIndex]
     counters.add('folkmoot.query.answered')
     return outcome.how === 'sent' ? undefined : new RelayTooLarge(outcome.bytes, limit)
   }

@@ -33,7 +33,7 @@ export async function runSharedLinks(
   let isSending = true
 
   const run = (process: LinkProcess): void => {
-    const id = `${process.host.name}.${process.slot}`
+    const id = `${process.host.name}.${process.processIndex}`
     const schedule = (task: () => void, delayMs: number) =>
       void world.schedule.at(world.now + delayMs, () => process.thread.run(task))
     const members = (filter?: MemberFilter) =>

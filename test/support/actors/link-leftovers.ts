@@ -38,7 +38,7 @@ export function assertLinksReturnToZero(sim: Simulation): Promise<void> {
 export function assertWorldReturnsToZero(world: LinkWorld): Promise<void> {
   const processes = [...world.hosts.values()].flatMap((host) => host.processes)
   return assertZero(
-    processes.map(({ host, slot, links }) => [`${host.name}.${slot}`, links]),
+    processes.map(({ host, processIndex, links }) => [`${host.name}.${processIndex}`, links]),
     (ms) => world.run(ms),
   )
 }

@@ -394,11 +394,13 @@ test('learns at once that a process which was not attached for long has returned
   const [a, { host }] = [world.add('a'), world.add('b', { share: 'web' })]
   const [returning, exiting] = [host.attach(), host.attach()]
   await world.outcome(a.request('b', 'unknown'))
-  const processes = host.processes.map(({ slot, id }) => ({ slot, id, hasLeft: false }))
+  const processes = host.processes.map(({ processIndex, id }) => ({ processIndex, id, hasLeft: false }))
   const share = (absent: number[]) =>
     host.tell({
       type: 'link-share',
-      processes: processes.map((one) => (absent.includes(one.id) ? { ...one, slot: undefined } : one)),
+      processes: processes.map((one) =>
+        absent.includes(one.id) ? { ...one, processIndex: undefined } : one,
+      ),
     })
   const states = () =>
     a.links.sender

@@ -42,8 +42,8 @@ export class SimulatedShare implements NodeShare {
     return this.host.start
   }
 
-  route(mail: ToMainThread, slot: number): boolean {
-    return this.host.state.route(mail, slot)
+  route(mail: ToMainThread, processIndex: number): boolean {
+    return this.host.state.route(mail, processIndex)
   }
 
   /** Starts a process, and advances time until it runs its program. */

@@ -30,8 +30,12 @@ class Shared {
   readonly clock = { now: 0 }
   readonly view = new MemberView(utf8('m0'))
   readonly got = new Map<number, (EventDelivery | MirrorUpdate)[]>()
-  readonly facades = new Facades({ ...NO_COALESCING, share: {} }, this.clock, this.view, (mail, slot) =>
-    this.got.set(slot, [...(this.got.get(slot) ?? []), structuredClone(mail)]),
+  readonly facades = new Facades(
+    { ...NO_COALESCING, share: {} },
+    this.clock,
+    this.view,
+    (mail, processIndex) =>
+      this.got.set(processIndex, [...(this.got.get(processIndex) ?? []), structuredClone(mail)]),
   )
   #through = 0
 
@@ -66,9 +70,9 @@ class Shared {
   }
 
   /** The events that a facade has got, as kind and name, or kind and Lamport time. */
-  heard(slot: number): string[] {
+  heard(processIndex: number): string[] {
     const events: string[] = []
-    for (const mail of this.got.get(slot) ?? []) {
+    for (const mail of this.got.get(processIndex) ?? []) {
       if (mail.type === 'mirror') continue
       for (let i = 0; i < mail.runs.length; i += 3) {
         const reader: EventReader = new EventReader(mail.buffers[mail.runs[i]], mail.runs[i + 1])
@@ -81,14 +85,17 @@ class Shared {
     return events
   }
 
-  lagged(slot: number): number {
-    return (this.got.get(slot) ?? []).reduce((sum, mail) => sum + ('lagged' in mail ? mail.lagged : 0), 0)
+  lagged(processIndex: number): number {
+    return (this.got.get(processIndex) ?? []).reduce(
+      (sum, mail) => sum + ('lagged' in mail ? mail.lagged : 0),
+      0,
+    )
   }
 
   /** The names in the mirror of a facade. */
-  known(slot: number): string[] {
+  known(processIndex: number): string[] {
     const names = new Set<string>()
-    for (const mail of this.got.get(slot) ?? []) {
+    for (const mail of this.got.get(processIndex) ?? []) {
       const fresh = mail.type === 'mirror' ? [mail.bytes] : mail.buffers.slice(0, 1)
       for (const bytes of fresh)
         for (const reader = new EventReader(bytes); !reader.atEnd; reader.next())
@@ -106,7 +113,7 @@ test('a process that attaches gets all members, and then the same events as the 
   shared.member('m1', 1)
   shared.member('m2', 2)
   shared.member('m2', 2, memberFailed)
-  shared.facades.attach({ type: 'attach', slot: 1 })
+  shared.facades.attach({ type: 'attach', processIndex: 1 })
   assert.deepEqual(shared.heard(1), [`${memberJoin} m0`, `${memberJoin} m1`])
   assert.deepEqual(shared.known(1), ['m0', 'm1', 'm2'])
   shared.userEvent(7)
@@ -118,20 +125,20 @@ test('a process that attaches gets all members, and then the same events as the 
 test('a slow process delays no other one, and gets its events later', () => {
   const shared = new Shared()
   shared.member('m0', 0)
-  for (const slot of [1, 2]) shared.facades.attach({ type: 'attach', slot })
+  for (const processIndex of [1, 2]) shared.facades.attach({ type: 'attach', processIndex })
   for (let time = 1; time <= 100; time++) {
     shared.userEvent(time)
-    for (const slot of [0, 2])
+    for (const processIndex of [0, 2])
       shared.facades.control({
         type: 'events-handled',
-        seq: shared.got.get(slot)?.length ?? 0,
-        slot,
+        seq: shared.got.get(processIndex)?.length ?? 0,
+        processIndex,
       })
   }
   assert.equal(shared.heard(0).length, 101)
   assert.equal(shared.heard(2).length, 101)
   assert.equal(shared.heard(1).length, 8)
-  shared.facades.control({ type: 'events-handled', seq: 8, slot: 1 })
+  shared.facades.control({ type: 'events-handled', seq: 8, processIndex: 1 })
   assert.deepEqual(shared.heard(1), shared.heard(2))
 })
 
@@ -140,7 +147,7 @@ test('a process that comes back gets no join events, but the user events that it
   shared.member('m0', 0)
   for (const time of [5, 6, 7]) shared.userEvent(time)
   const received = { streams: [], nextTime: 6, nextAgentTime: 6 }
-  shared.facades.attach({ type: 'attach', slot: 1, received })
+  shared.facades.attach({ type: 'attach', processIndex: 1, received })
   assert.deepEqual(shared.heard(1), [`${EVENT.userEvent} 6`, `${EVENT.userEvent} 7`])
   assert.deepEqual(shared.known(1), ['m0'])
   // Fetched late by the process that continues the member.
@@ -149,7 +156,7 @@ test('a process that comes back gets no join events, but the user events that it
   assert.deepEqual(shared.heard(1).slice(-2), [`${EVENT.userEvent} 7`, `${EVENT.userEvent} 8`])
   assert.equal(shared.lagged(1), 0)
   shared.clock.now = 61_000
-  shared.facades.attach({ type: 'attach', slot: 2, received })
+  shared.facades.attach({ type: 'attach', processIndex: 2, received })
   assert.deepEqual(shared.heard(2), [], 'after a minute they are forgotten')
   assert.equal(shared.lagged(2), 1)
 })
@@ -162,7 +169,11 @@ test('a process that comes back gets each numbered event once, whatever their La
   shared.userEvent(19, from('m2', 7))
   // The last one that it has heard of m1 is later than those that it lacks of m2.
   const streams = [['1 m1', [1, 5]] as const, ['1 m2', [1, 7]] as const]
-  shared.facades.attach({ type: 'attach', slot: 1, received: { streams, nextTime: 21, nextAgentTime: 0 } })
+  shared.facades.attach({
+    type: 'attach',
+    processIndex: 1,
+    received: { streams, nextTime: 21, nextAgentTime: 0 },
+  })
   shared.userEvent(12, from('m1', 3))
   shared.userEvent(18, from('m2', 8))
   shared.userEvent(9, from('m3', 1))
@@ -174,9 +185,9 @@ test('a process that comes back gets each numbered event once, whatever their La
 })
 
 /** What a process remembers of the deliveries that it has got. */
-function receivedBy(shared: Shared, slot: number): ReceivedEvents {
+function receivedBy(shared: Shared, processIndex: number): ReceivedEvents {
   const received = new ReceivedEvents(new Uint8Array(0), shared.clock, () => undefined)
-  for (const mail of shared.got.get(slot) ?? []) if (mail.type === 'events') received.add(mail)
+  for (const mail of shared.got.get(processIndex) ?? []) if (mail.type === 'events') received.add(mail)
   return received
 }
 
@@ -188,20 +199,20 @@ test('events that only a killed host process had for a slow process are counted 
       killed.userEvent(number, { name: 'm1', processNumber: 1, number })
   }
   send(57, 60)
-  killed.facades.attach({ type: 'attach', slot: 1 })
+  killed.facades.attach({ type: 'attach', processIndex: 1 })
   send(61, 100)
-  killed.facades.attach({ type: 'attach', slot: 2 })
+  killed.facades.attach({ type: 'attach', processIndex: 2 })
   send(101, 103)
   const slow = receivedBy(killed, 1)
   const { recent, summary } = receivedBy(killed, 2)
   const next = new Shared()
   next.facades.inherit({ type: 'recent-events', bytes: recent, summary })
   next.member('m0', 0)
-  next.facades.attach({ type: 'attach', slot: 1, received: slow.summary })
+  next.facades.attach({ type: 'attach', processIndex: 1, received: slow.summary })
   const delivered = killed.heard(1).length - 1
   assert.deepEqual([delivered, next.lagged(1), next.heard(1).length], [7, 33, 3])
   for (const mail of next.got.get(1) ?? []) if (mail.type === 'events') slow.add(mail)
-  next.facades.attach({ type: 'attach', slot: 2, received: slow.summary })
+  next.facades.attach({ type: 'attach', processIndex: 2, received: slow.summary })
   assert.deepEqual([next.lagged(2), next.heard(2)], [0, []], 'a second move reports nothing')
 })
 
@@ -210,7 +221,7 @@ test('a process that takes over continues the sequences that it has no event of'
   old.member('m0', 0)
   old.userEvent(1, { name: 'busy sender', processNumber: 7, number: 334 })
   old.userEvent(2, { name: 'm2', processNumber: 8, number: 5 })
-  old.facades.attach({ type: 'attach', slot: 1 })
+  old.facades.attach({ type: 'attach', processIndex: 1 })
   old.userEvent(3, { name: 'm2', processNumber: 8, number: 6 })
   const tracker = new EventPositionTracker({ first: 0, next: 0, sequences: [] })
   const received = new ReceivedEvents(new Uint8Array(0), old.clock, () => tracker.position)
@@ -231,7 +242,7 @@ test('a process that takes over continues the sequences that it has no event of'
 test('a slow process gets all its events when the member closes', () => {
   const shared = new Shared()
   shared.member('m0', 0)
-  shared.facades.attach({ type: 'attach', slot: 1 })
+  shared.facades.attach({ type: 'attach', processIndex: 1 })
   for (let time = 1; time <= 40; time++) shared.userEvent(time)
   shared.facades.flush()
   assert.equal(shared.heard(1).length, 41)
@@ -243,7 +254,7 @@ test('a process that detaches gets nothing more, and one that attaches learns of
   const shared = new Shared()
   shared.member('m0', 0)
   shared.facades.notice({ type: 'connection', connection: 'joined', previous: 'joining' })
-  shared.facades.attach({ type: 'attach', slot: 1 })
+  shared.facades.attach({ type: 'attach', processIndex: 1 })
   const notices = (shared.got.get(1) ?? []).flatMap((mail) => (mail.type === 'events' ? mail.notices : []))
   assert.deepEqual(notices, [{ type: 'connection', connection: 'joined', previous: 'isolated' }])
   shared.facades.detach(1)
@@ -255,11 +266,12 @@ test('a process that reattaches after an absence of the member learns of it, and
   const shared = new Shared()
   const received = new SummedEvents().summary
   shared.member('m0', 0)
-  shared.facades.attach({ type: 'attach', slot: 1, received })
-  const isTold = (slot: number) => shared.got.get(slot)?.some((mail) => 'hasUncountedLoss' in mail)
+  shared.facades.attach({ type: 'attach', processIndex: 1, received })
+  const isTold = (processIndex: number) =>
+    shared.got.get(processIndex)?.some((mail) => 'hasUncountedLoss' in mail)
   assert.equal(isTold(1), false)
   shared.facades.notice({ type: 'uncounted-loss' })
-  shared.facades.attach({ type: 'attach', slot: 2, received })
-  shared.facades.attach({ type: 'attach', slot: 3 })
+  shared.facades.attach({ type: 'attach', processIndex: 2, received })
+  shared.facades.attach({ type: 'attach', processIndex: 3 })
   assert.deepEqual([0, 1, 2, 3].filter(isTold), [0, 1, 2])
 })

@@ -14,9 +14,9 @@ const respond = (lone: LoneDispatch, payload: string, { lamportTime, id } = QUER
   return outcome?.ok === false ? outcome.error.code : 'sent'
 }
 /** The answer of another process that shares the member. */
-const respondAs = (lone: LoneDispatch, slot: number, payload: string) => {
+const respondAs = (lone: LoneDispatch, processIndex: number, payload: string) => {
   const { lamportTime, id: queryId } = QUERY
-  const reply = lone.command({ type: 'respond', lamportTime, queryId, payload: utf8(payload), slot })
+  const reply = lone.command({ type: 'respond', lamportTime, queryId, payload: utf8(payload), processIndex })
   return reply?.ok === false ? reply.error.code : 'sent'
 }
 const names = (lone: LoneDispatch) => lone.queries.map(({ name }) => textOf(name))

@@ -26,7 +26,11 @@ test('keeps the keys of a process that is blocked during a take-over', async () 
   const { world, host, processes, owners, before, without } = await share()
   host.tell({
     type: 'link-share',
-    processes: processes.map(({ slot, id }, i) => ({ slot: i === 2 ? undefined : slot, id, hasLeft: false })),
+    processes: processes.map(({ processIndex, id }, i) => ({
+      processIndex: i === 2 ? undefined : processIndex,
+      id,
+      hasLeft: false,
+    })),
   })
   await world.run(7_000)
   assert.deepEqual(await owners(), without('2', 'unreachable'))
