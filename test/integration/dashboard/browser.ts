@@ -59,3 +59,10 @@ export async function open(t: TestContext, url: string, options: OpenOptions = {
   await page.goto(url)
   return page
 }
+
+/** A browser without a screen shows all its tabs, so this imitates what a page sees of a switch of tabs. */
+export async function setHidden(page: Page, isHidden: boolean): Promise<void> {
+  await page.evaluate(`
+    Object.defineProperty(document, 'hidden', { value: ${isHidden}, configurable: true })
+    document.dispatchEvent(new Event('visibilitychange'))`)
+}
