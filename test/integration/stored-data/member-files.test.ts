@@ -1,6 +1,7 @@
 /**
- * The folder has the files of a member of 2.0.0 with `OPTIONS`. It had rotated its keys to `ROTATED`, and
- * had set `role` and `rack` with `setTags()`. Never edit these files.
+ * Each folder has the files of a member of that commit with `OPTIONS`. It had rotated its keys to `ROTATED`,
+ * and had set `role` and `rack` with `setTags()`. Only 48d11888 has written `tags.json.option`. Never edit
+ * these files.
  */
 import assert from 'node:assert/strict'
 import { cpSync, rmSync } from 'node:fs'
@@ -18,9 +19,9 @@ const OPTIONS = {
 }
 const STORED = { keys: [ROTATED], tags: { ...OPTIONS.tags, role: 'retired', rack: 'r7' }, warnings: [] }
 
-function copyOfFiles(t: TestContext): string {
+function copyOfFiles(t: TestContext, commit = '48d11888'): string {
   const folder = folderOf(t)
-  cpSync(join(checkout, 'test/integration/stored-data/8fa0a4c4-member'), folder, { recursive: true })
+  cpSync(join(checkout, `test/integration/stored-data/${commit}-member`), folder, { recursive: true })
   return folder
 }
 
@@ -47,13 +48,19 @@ async function startFrom(folder: string, options: ClusterOptions, library = { Cl
 
 const withVersion = (version: string) => ({ ...OPTIONS, tags: { ...OPTIONS.tags, version } })
 
-test('the files of 8fa0a4c4 win while the options are the same', async (t) => {
-  assert.deepEqual(await startFrom(copyOfFiles(t), OPTIONS), STORED)
-})
+for (const commit of ['8fa0a4c4', '48d11888'])
+  test(`the files of ${commit} win while the options are the same`, async (t) => {
+    assert.deepEqual(await startFrom(copyOfFiles(t, commit), OPTIONS), STORED)
+  })
 
 test('options that change together with the release replace the keys, and only their own tags', async (t) => {
   const started = await startFrom(copyOfFiles(t), { ...withVersion('42'), encryptionKeys: [FRESH] })
   assert.deepEqual(started, { keys: [FRESH], tags: { ...STORED.tags, version: '42' }, warnings: [] })
+})
+
+test('a tag that has changed in the option and at run time gets the value of the option', async (t) => {
+  const started = await startFrom(copyOfFiles(t), { ...OPTIONS, tags: { ...OPTIONS.tags, role: '웹' } })
+  assert.deepEqual(started, { ...STORED, tags: { ...STORED.tags, role: '웹' } })
 })
 
 test('files without a fingerprint win with a warning, and get one', async (t) => {
