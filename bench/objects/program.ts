@@ -16,7 +16,7 @@ export interface MemberSetup {
   nodeName: string
   seeds: string[]
   role: 'holder' | 'caller'
-  /** The holder's kind with methods, which the previous release lacks. `reminders` close after a second. */
+  /** The holder's kind with methods. `reminders` close after a second. */
   kind?: 'methods' | 'stored' | 'alarms' | 'reminders' | undefined
   isReady?: boolean
   /** The URL of the storage. */

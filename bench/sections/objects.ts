@@ -51,9 +51,9 @@ async function callTable({ calls, warmUps, rounds }: Plan, context: Context): Pr
     const entrants: Way[] = []
     for (const build of buildsOf(context)) {
       const [fleet, isOwn] = [fleets[build], build === 'Folkmoot']
-      await fleet.add({ role: 'holder', kind: isOwn ? 'methods' : undefined })
+      await fleet.add({ role: 'holder', kind: 'methods' })
       const caller = await fleet.add({ role: 'caller' })
-      for (const call of CALLS.slice(isOwn ? 0 : 1))
+      for (const call of CALLS)
         entrants.push({ label: isOwn ? call : `${call} of previous`, call, fleet, caller })
     }
     const schedule = new Schedule(entrants)

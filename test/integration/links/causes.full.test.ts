@@ -2,19 +2,17 @@
 import assert from 'node:assert/strict'
 import { fork } from 'node:child_process'
 import { type TestContext, test } from 'node:test'
-import type { Cluster, RemoteError, RequestFailed } from 'folkmoot'
+import { Cluster, type RemoteError, type RequestFailed } from 'folkmoot'
 import { addressOf, LOAD_TOLERANT } from '../../support/local.ts'
 import { Calls, kill, killAtExit } from '../../support/processes/child-process.ts'
-import { PREVIOUS_RELEASE, releasedLibrary, withoutReleased } from '../../support/released.ts'
 import { DATA } from './failing-handlers.ts'
 import type { FailingFunctions } from './failing-program.ts'
 import { PATIENT } from './members.ts'
 
 const OPTIONS = { ...LOAD_TOLERANT, bind: '127.0.0.1:0', threads: 'none' } as const
 
-async function startCaller(t: TestContext, library = 'folkmoot'): Promise<Cluster> {
-  const loaded: typeof import('folkmoot') = await import(library)
-  const cluster = await loaded.Cluster.create({ ...OPTIONS, nodeName: 'caller' })
+async function startCaller(t: TestContext): Promise<Cluster> {
+  const cluster = await Cluster.create({ ...OPTIONS, nodeName: 'caller' })
   t.after(() => cluster.shutdown())
   return cluster
 }
@@ -23,9 +21,9 @@ async function startProcess(
   t: TestContext,
   caller: Cluster,
   nodeName: string,
-  { library = 'folkmoot', ...options }: { library?: string; messagingMemoryLimit?: number } = {},
+  options: { messagingMemoryLimit?: number } = {},
 ): Promise<void> {
-  const child = fork(new URL('./failing-program.js', import.meta.url), [library], {
+  const child = fork(new URL('./failing-program.js', import.meta.url), {
     serialization: 'advanced',
   })
   killAtExit(child)
@@ -101,27 +99,4 @@ test('a burst of large errors does not break the link', async (t) => {
   const call = () => causeOf(caller.request('worker', 'together', '14000', options))
   for (const { data } of await Promise.all(Array.from({ length: 1_000 }, call)))
     assert.equal(String(data).length, 14_000)
-})
-
-test(`a caller of ${PREVIOUS_RELEASE} gets the message and the code`, {
-  skip: withoutReleased,
-}, async (t) => {
-  const caller = await startCaller(t, releasedLibrary())
-  await startProcess(t, caller, 'worker')
-  const call = (kind: string) => causeOf(caller.request('worker', 'bid', kind, PATIENT))
-  for (const kind of ['refusal', '14900']) {
-    const { message, code } = await call(kind)
-    assert.deepEqual([message, code], [REFUSAL.message, REFUSAL.code])
-  }
-  assert.match((await call('long')).message, /^한\\n한/)
-})
-
-test(`a handler in ${PREVIOUS_RELEASE} sends the message and the code`, {
-  skip: withoutReleased,
-}, async (t) => {
-  const caller = await startCaller(t)
-  await startProcess(t, caller, 'worker', { library: releasedLibrary() })
-  const cause = await causeOf(caller.request('worker', 'bid', 'refusal', PATIENT))
-  assert.deepEqual(fieldsOf(cause), { ...REFUSAL, name: 'Error', data: undefined })
-  assert.equal(cause.stack, `Error: ${REFUSAL.message}`)
 })

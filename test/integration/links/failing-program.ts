@@ -1,9 +1,7 @@
-/** A member whose handlers throw. The argument is the build of Folkmoot. */
-import type { ClusterOptions } from 'folkmoot'
+/** A member whose handlers throw. */
+import { Cluster, type ClusterOptions } from 'folkmoot'
 import { serveCalls } from '../../support/processes/child-process.ts'
 import { placeBid } from './failing-handlers.ts'
-
-const { Cluster }: typeof import('folkmoot') = await import(process.argv[2])
 
 const functions = {
   async start(options: ClusterOptions): Promise<void> {

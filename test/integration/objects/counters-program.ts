@@ -13,7 +13,7 @@ export interface Setup {
   readonly role: 'holder' | 'caller' | 'other service'
   /** Where the kind `saved` has its files. */
   readonly folder: string
-  /** The URL of the previous release, which saves in `close`. */
+  /** The URL of the previous release. */
   readonly release: string | undefined
 }
 
@@ -69,7 +69,7 @@ const functions = {
         count: existsSync(fileOf(key)) ? Number(readFileSync(fileOf(key), 'utf8')) : 0,
       }),
       handle,
-      ...(release === undefined ? { save } : { close: save }),
+      save,
     })
     kinds.set('kept', kept).set('saved', saved)
     return addressOf(cluster)

@@ -9,45 +9,26 @@ import { tolerantMember } from '../../support/members.ts'
 import { PREVIOUS_RELEASE, releasedLibrary, withoutReleased } from '../../support/released.ts'
 import { CounterService, expectCount, type Instance, KEYS, untilListed } from './counters-service.ts'
 
-test(`opens and moves objects beside a member of ${PREVIOUS_RELEASE}`, {
-  skip: withoutReleased,
-}, async (t) => {
-  const library: { Cluster: typeof Cluster } = await import(releasedLibrary())
-  const common = { bind: '127.0.0.1:0', threads: 'none', leavePropagateDelay: 10 } as const
-  const old = await library.Cluster.create({ ...LOAD_TOLERANT, ...common, nodeName: 'old' })
-  t.after(() => old.shutdown())
-  const start = async (nodeName: string) => {
-    const cluster = await tolerantMember(t, { ...common, nodeName, seeds: [addressOf(old)] })
-    const counters = objects<{ count: number }, number>(cluster, 'counters', {
-      open: ({ state = 0 }) => ({ count: state }),
-      handle: (counter) => ++counter.count,
-      keep: ({ count }) => count,
-    })
-    const callAll = () => Promise.all(KEYS.map(async (key) => (await counters.request(key)).json()))
-    return { cluster, callAll: async () => [...new Set(await callAll())] }
-  }
-  const first = await start('first')
-  assert.deepEqual(await first.callAll(), [1])
-  const second = await start('second')
-  assert.deepEqual(await second.callAll(), [2])
-  assert.equal((await old.drain()).how, 'done')
-  assert.equal((await first.cluster.drain()).how, 'done')
-  assert.deepEqual(await second.callAll(), [3])
-  assert.equal((await second.cluster.drain()).how, 'done')
-})
-
-test(`throws at once for a Cluster of ${PREVIOUS_RELEASE}, and the other way round`, {
+test(`holds and moves objects with a Cluster of ${PREVIOUS_RELEASE}, and the other way round`, {
   skip: withoutReleased,
 }, async (t) => {
   const library: { Cluster: typeof Cluster } = await import(releasedLibrary())
   const addOn: { objects: typeof objects } = await import(new URL('objects.js', releasedLibrary()).href)
-  const options = { ...LOAD_TOLERANT, bind: '127.0.0.1:0', threads: 'none' } as const
-  const old = await library.Cluster.create(options)
+  const common = { bind: '127.0.0.1:0', threads: 'none', leavePropagateDelay: 10 } as const
+  const kind = { initial: { count: 0 }, methods: { add: (counter: { count: number }) => ++counter.count } }
+  const addToAll = async (counters: ReturnType<typeof hold>) =>
+    new Set(await Promise.all(KEYS.map((key) => counters.get(key).add())))
+  const hold = (create: typeof objects, cluster: Cluster) => create(cluster, 'counters', kind)
+
+  const old = await library.Cluster.create({ ...LOAD_TOLERANT, ...common, nodeName: 'old' })
   t.after(() => old.shutdown())
-  const current = await tolerantMember(t, options)
-  const error = { code: 'ERR_INVALID_ARGUMENT', message: /the copy of folkmoot that created this Cluster/ }
-  assert.throws(() => objects(old, 'counters'), error)
-  assert.throws(() => addOn.objects(current, 'counters'), error)
+  assert.deepEqual(await addToAll(hold(objects, old)), new Set([1]))
+  const current = await tolerantMember(t, { ...common, nodeName: 'current', seeds: [addressOf(old)] })
+  const counters = hold(addOn.objects, current)
+  assert.deepEqual(await addToAll(counters), new Set([2]))
+  assert.equal((await old.drain()).how, 'done')
+  assert.deepEqual(await addToAll(counters), new Set([3]))
+  assert.equal((await current.drain()).how, 'done')
 })
 
 test(`upgrades from ${PREVIOUS_RELEASE} and back under traffic, and loses no call and no state`, {

@@ -147,23 +147,21 @@ for (const isShared of [false, true])
       for (const [name, step] of Object.entries(steps)) await t.test(name, step)
     })
 
-test('a share that the previous release has rotated keeps its keys with a warning, until the secret changes', {
+test('a share that the previous release has rotated keeps its keys, until the secret changes', {
   skip: withoutReleased,
 }, async (t) => {
   const options = { nodeName: 'web', bind: '127.0.0.1:0', share: shareFolder(t) }
   const entry = fileURLToPath(releasedLibrary())
   let host = await SharingProcess.start(t, { ...options, encryptionKeys: [FIRST] }, { entry })
   await host.call('rotate', ROTATED)
-  for (const [secret, keys, warnings] of [
-    [FIRST, [ROTATED, FIRST], 1],
-    [FRESH, [FRESH], 0],
+  for (const [secret, keys] of [
+    [FIRST, [ROTATED, FIRST]],
+    [FRESH, [FRESH]],
   ] as const) {
     const next = await SharingProcess.start(t, { ...options, encryptionKeys: [secret] })
     await host.end()
     host = await hostAmong([next])
     const listed = await eventually('the keys', () => next.call('keys').catch(() => undefined))
     assert.deepEqual(new Set(Object.keys(listed)), new Set(keys))
-    const log = await next.call('log')
-    assert.equal(log.filter((line) => line.includes('keeps the keys that were changed')).length, warnings)
   }
 })
