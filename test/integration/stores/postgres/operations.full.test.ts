@@ -50,7 +50,6 @@ describe('folkmoot/postgres', { skip: WITHOUT_POSTGRES, concurrency: 3 }, () => 
 
   test('any name is safe, and write() sets and deletes keys', async (t) => {
     const url = await fresh()
-    await sql(url, 'CREATE SCHEMA "My App"')
     const { pool } = open(t, url, { max: 1 })
     const name = `'; --$1\\한`.padEnd(128, 'x')
     const work = async ({ write }: PostgresTerm) => {
@@ -105,7 +104,7 @@ describe('folkmoot/postgres', { skip: WITHOUT_POSTGRES, concurrency: 3 }, () => 
     await sql(admin, 'GRANT SELECT, INSERT, UPDATE ON folkmoot_leases TO app')
     await store.lead('job', async ({ fence }) => fence(await begin()), LONG)
 
-    await refuses(postgres(pool, { schema: 'absent' }), /schema "absent"/)
+    await refuses(postgres(pool, { schema: 'absent', table: 'locks' }), /schema "absent"/)
     await refuses(open(t, server.url('absent')).store, /database "absent"/)
     await refuses(open(t, server.url(database, 'nobody')).store, /role "nobody"/)
     const pooler = await server.pooler(database)

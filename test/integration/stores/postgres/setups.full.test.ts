@@ -47,7 +47,8 @@ describe('folkmoot/postgres', { skip: WITHOUT_POSTGRES, concurrency: 2 }, () => 
 
   test('with `schema`, roles share one table, and other tables cause no warning', async (t) => {
     const [web, worker] = await roles(t, { table: 'chosen', schema: 'public' })
-    await web.pool.query(MIGRATION.replace('folkmoot_leases', 'chosen'))
+    for (const table of ['public.chosen', 'web.chosen'])
+      await web.pool.query(MIGRATION.replace('folkmoot_leases', table))
     await web.store.lead('job', ({ write }) => write({ web: '1' }))
     await worker.store.lead('job', ({ write }) => write({ worker: '1' }))
     const { rows } = await web.pool.query('SELECT data FROM public.chosen')

@@ -50,9 +50,13 @@ describe('the table of objects', { skip: WITHOUT_POSTGRES }, () => {
 
   test('is separate for each value of the options table and schema', async (t) => {
     const { url } = await emptyDatabase(t)
-    await sql(url, 'CREATE SCHEMA "다른"')
     const longest = 'x'.repeat(55)
-    for (const options of [{}, { table: 'staging' }, { schema: '다른' }, { table: longest }])
+    for (const options of [
+      { schema: '다른' },
+      { schema: 'public' },
+      { table: 'staging' },
+      { table: longest },
+    ])
       await store(openStorage(t, url, {}, options).storage, 'kind', created('key'))
     assert.deepEqual(
       (await sql(url, TABLES)).map(({ name }) => name),
