@@ -3,7 +3,7 @@
  * gets its new value, and all others stay as the tags file has them.
  *
  * That needs the previous option, which `FILE.option` keeps. The copy counts only if the fingerprint
- * is its hash, since a release that does not write it may have run in between.
+ * is its hash, since a crash or a failed write can leave an outdated one.
  */
 import { isEqual } from '../../util/bytes.ts'
 import type { DeferredWrite } from './option-file.ts'
@@ -33,20 +33,16 @@ export interface StartTags {
   readonly warning?: string
 }
 
-/** Without a copy, the search for the previous option computes up to 2^10 hashes. */
-const MAX_SEARCHED_TAGS = 10
-
 export function optionCopyPath(path: string): string {
   return `${path}.option`
 }
 
 export function chooseTags(sources: TagSources): StartTags {
-  const { path, fingerprint, option, copy, stored, fits } = sources
+  const { path, fingerprint, option, copy = {}, stored, fits } = sources
   const bytes = writeTags(option)
   const writes = fingerprint.updateTo(bytes)
   // It comes last, so that a crash never leaves the old fingerprint without its copy.
-  if (!isEqual(writeTags(copy ?? {}), bytes))
-    writes.push({ path: optionCopyPath(path), bytes, isOptional: true })
+  if (!isEqual(writeTags(copy), bytes)) writes.push({ path: optionCopyPath(path), bytes, isOptional: true })
   const newer = fingerprint.newer(bytes)
   const differences = tagDifferences(stored ?? option, option)
   if (stored === undefined || differences === '' || newer === 'file') return { writes }
@@ -56,26 +52,13 @@ export function chooseTags(sources: TagSources): StartTags {
     return { writes, warning: `${where}: ${differences}. setTags() changes them` }
   }
   const changeTo = (changed: Tags) => ({ changed, writes: [{ path, bytes: writeTags(changed) }, ...writes] })
-  const previous = previousOption(sources, stored)
-  const merged = previous && withTagsOf(option, differingNames(previous, option), stored)
+  const isCopyCurrent = fingerprint.isOf(writeTags(copy))
+  const merged = isCopyCurrent ? withTagsOf(option, differingNames(copy, option), stored) : undefined
   if (merged !== undefined && fits(merged))
     return { ...changeTo(merged), info: `the option tags has changed, and replaces those tags of ${path}` }
   const reason = merged === undefined ? 'its previous value is unknown' : 'both together are too long'
   const warning = `the option tags has changed, and replaces all tags of ${path}, since ${reason}. In the file, ${differences}`
   return { ...changeTo(option), warning }
-}
-
-function previousOption({ fingerprint, option, copy = {} }: TagSources, stored: Tags): Tags | undefined {
-  if (fingerprint.isOf(writeTags(copy))) return copy
-  // Unless a tag has changed in both places, its previous value is still in the file or in the option.
-  const names = differingNames(stored, option)
-  if (names.length > MAX_SEARCHED_TAGS) return fingerprint.isOf(writeTags(stored)) ? stored : undefined
-  for (let subset = 0; subset < 2 ** names.length; subset++) {
-    const setAtRunTime = names.filter((_, i) => (subset >> i) & 1)
-    const candidate = withTagsOf(option, setAtRunTime, stored)
-    if (fingerprint.isOf(writeTags(candidate))) return candidate
-  }
-  return undefined
 }
 
 /** Returns `base`, with the tags `names` as `source` has or lacks them. */

@@ -58,6 +58,13 @@ test('options that change together with the release replace the keys, and only t
   assert.deepEqual(started, { keys: [FRESH], tags: { ...STORED.tags, version: '42' }, warnings: [] })
 })
 
+test('without the copy of the previous option, a changed option replaces all tags with a warning', async (t) => {
+  const { tags, warnings } = await startFrom(copyOfFiles(t, '8fa0a4c4'), withVersion('42'))
+  assert.deepEqual(tags, withVersion('42').tags)
+  assert.equal(warnings.length, 1)
+  assert.match(warnings[0], /replaces all tags of .* its previous value is unknown.*"rack" is "r7"/)
+})
+
 test('a tag that has changed in the option and at run time gets the value of the option', async (t) => {
   const started = await startFrom(copyOfFiles(t), { ...OPTIONS, tags: { ...OPTIONS.tags, role: '웹' } })
   assert.deepEqual(started, { ...STORED, tags: { ...STORED.tags, role: '웹' } })

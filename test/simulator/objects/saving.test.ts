@@ -32,14 +32,14 @@ class Steps extends Map<string, string[]> {
   }
 }
 
-test('throws for open without keep or save, names the upgrade step, and leaves the name free', async (t) => {
+test('throws for open without keep or save, names the empty save, and leaves the name free', async (t) => {
   const scene = await Scene.start(t, 1, () => undefined)
   const { cluster } = scene.nodes[0]
   const { open, handle } = IN_MEMORY
   for (const more of [{}, { close() {} }, { save: undefined, keep: undefined }])
     assert.throws(() => objects(cluster, 'carts', { open, handle, ...more }), {
       code: 'ERR_INVALID_ARGUMENT',
-      message: /open needs keep or save.*move the saving from close to save\(object\).*pass save\(\) \{\}/,
+      message: /open needs keep or save.*pass save\(\) \{\}/,
     })
   const carts = objects(cluster, 'carts', { open, handle, save() {} })
   assert.equal((await scene.sim.settled(carts.request('방'))).json(), 1)

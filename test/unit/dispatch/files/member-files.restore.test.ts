@@ -271,25 +271,11 @@ describe('the tags file', () => {
     }
   })
 
-  test('finds the previous option without its copy, or with an outdated one', () => {
+  test('is replaced with a warning if the copy of the previous option is missing, damaged or outdated', () => {
     for (const copy of [undefined, '{', '{ "version": "0" }']) {
-      const disk = changedAtRunTime(
-        { role: 'db', version: '1', old: '' },
-        { role: 'retired', version: '1', old: '', rack: '7' },
-      )
+      const disk = changedAtRunTime({ version: '1' }, { version: '1', rack: '7' })
       if (copy === undefined) disk.files.delete('tags.option')
       else disk.files.set('tags.option', copy)
-      const member = disk.start(withTags({ role: 'db', version: '2', added: '' }))
-      assert.deepEqual(member.tags, { role: 'retired', version: '2', rack: '7', added: '' })
-      assert.equal(member.warnings, '')
-    }
-  })
-
-  test('is replaced with a warning if the previous option cannot be found', () => {
-    const many = Object.fromEntries(Array.from({ length: 40 }, (_, i) => [`t${i}`, '']))
-    for (const tags of [{ version: 'set' }, { version: '1', ...many }]) {
-      const disk = changedAtRunTime({ version: '1' }, tags)
-      disk.files.delete('tags.option')
       const member = disk.start(withTags({ version: '2' }))
       assert.deepEqual(member.tags, { version: '2' })
       assert.match(
