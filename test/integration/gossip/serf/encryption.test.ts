@@ -80,7 +80,7 @@ describe('encryption', WITH_SERF, () => {
     await member.userEvent('not-for-everybody', 'secret')
     // The refusal is encrypted too, so the other side cannot tell its reason.
     await assert.rejects(outsider.join([tap.address]), /encryption is not configured/)
-    await assert.rejects(stranger.join([tap.address]), /No installed keys could decrypt/)
+    await assert.rejects(stranger.join([tap.address]), /[Nn]o installed keys could decrypt/)
     await assert.rejects(member.join([outsider.address]), /remote state is not encrypted/)
     await eventually('packets and streams', () => tap.packets.length > 5 && tap.requests.length >= 3)
     const wire = Buffer.concat([...tap.packets, ...tap.replies]).toString('latin1')
