@@ -1,15 +1,12 @@
 /** "Hocuspocus without Redis" in real processes, with real providers and PostgreSQL. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { pathToFileURL } from 'node:url'
 import { HocuspocusProvider, HocuspocusProviderWebsocket } from '@hocuspocus/provider'
 import WebSocket from 'ws'
 import * as Y from 'yjs'
 import { eventually } from '../../support/eventually.ts'
-import { programFolder } from '../../support/local.ts'
 import { IS_RELEASE } from '../../support/scale.ts'
 import { PostgresServer, sql, WITHOUT_POSTGRES } from '../../support/servers/postgres-server.ts'
 import {
@@ -20,13 +17,10 @@ import {
   skip as withoutLinux,
 } from './examples/instances.ts'
 import { textOf } from './pages.ts'
-import { writeRecipes } from './programs.ts'
 
 const skip = withoutLinux || WITHOUT_POSTGRES
 const FOLKMOOT_KEY = Buffer.alloc(32, 5).toString('base64')
 const EDITOR_TOKEN = '비밀'
-const folder = programFolder()
-writeRecipes('object-recipes.md', folder)
 
 async function startDatabase(t: TestContext): Promise<PostgresServer> {
   const database = await PostgresServer.start(t)
@@ -37,9 +31,8 @@ async function startDatabase(t: TestContext): Promise<PostgresServer> {
 }
 
 function startService(t: TestContext, database: PostgresServer, count: number): Promise<Instance[]> {
-  return startInstances(t, 'editor', {
+  return startInstances(t, 'hocuspocus', {
     count,
-    code: `import '${pathToFileURL(join(folder, 'editor-service.mjs'))}'`,
     access: { encryptionKeys: [FOLKMOOT_KEY] },
     hasBystanders: IS_RELEASE,
     env: { FOLKMOOT_KEY, EDITOR_TOKEN, DATABASE_URL: database.url() },

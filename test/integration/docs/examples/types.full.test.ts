@@ -22,7 +22,7 @@ test('compiles the examples and the recipes under strict TypeScript', () => {
   cpSync(join(root, 'test', 'package', 'object-types.mjs'), join(folder, 'object-types.mjs'))
   writeRecipes(folder)
   const names = readdirSync(folder).filter((name) => /\.m[jt]s$/.test(name))
-  for (const name of ['rooms.mjs', 'auction.mjs', 'collaboration.mjs', 'fastify.mjs', 'nest.mts'])
+  for (const name of ['rooms.mjs', 'auction.mjs', 'hocuspocus-rooms.mjs', 'fastify.mjs', 'nest.mts'])
     assert.ok(names.includes(name), name)
 
   const files = names.map((name) => join(folder, name))
