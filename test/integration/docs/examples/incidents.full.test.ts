@@ -81,3 +81,24 @@ test('stops serving a user that was changed outside the cluster', { skip }, asyn
   assert.equal((await fetch(url)).status, 503, 'the open object is stale')
   assert.equal(await http('GET', url), '{"name":"민지"}')
 })
+
+test('logs internal errors, and sends their text to no client', { skip }, async (t) => {
+  const database = (await PostgresServer.start(t)).url()
+  const app = await startInstance(t, await startOperator(t), database, 'web', FASTIFY)
+  async function responseTo(id: string, body: string): Promise<string> {
+    const headers = { 'content-type': 'application/json' }
+    const response = await fetch(`${app.url}/users/${id}`, { method: 'PUT', headers, body })
+    return `${response.status} ${await response.text()}`
+  }
+  assert.equal(await responseTo('7', '{}'), '200 {}')
+
+  await sql(database, "ALTER TABLE folkmoot_objects ADD CONSTRAINT secret_rule CHECK (key <> '8')")
+  assert.equal(await responseTo('8', '{"name":"민지"}'), '503 {"message":"Try again later"}')
+  await app.prints(/secret_rule/)
+
+  const tooDeep = `${'{"a":'.repeat(200)}1${'}'.repeat(200)}`
+  assert.equal(await responseTo('7', tooDeep), '500 {"message":"Internal error"}')
+  await app.prints(/ERR_INVALID_ARGUMENT/)
+
+  assert.match(await responseTo('7', '[]'), /^400 .*body must be object/)
+})
