@@ -20,10 +20,6 @@ export interface Result {
   firstError?: string
   /** The reason for each skipped test or suite. */
   skips: string[]
-  /** Whether it comes from an earlier run. */
-  isKept?: boolean
-  /** Whether the batch has passed after a failure with the same inputs. */
-  isFlaky?: boolean
 }
 
 const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0)
@@ -51,11 +47,7 @@ function printCosts(costs: readonly [file: string, seconds: number][]): void {
 }
 
 export function printSummary(results: readonly Result[]): void {
-  const costsOf = ({ cpuSeconds }: Result) => Object.entries(cpuSeconds)
-  const costs = results
-    .filter(({ isKept }) => !isKept)
-    .flatMap(costsOf)
-    .sort((a, b) => b[1] - a[1])
+  const costs = results.flatMap(({ cpuSeconds }) => Object.entries(cpuSeconds)).sort((a, b) => b[1] - a[1])
   console.log(`\nCPU time: ${sum(costs.map(([, seconds]) => seconds)).toFixed(0)} s. The costliest files:`)
   printCosts(costs.slice(0, MAX_LISTED_FILES))
   const tooCostly = IS_RELEASE ? [] : costs.filter(([file, seconds]) => isTooCostly(file, seconds))
@@ -68,10 +60,6 @@ export function printSummary(results: readonly Result[]): void {
     if (firstError !== undefined) console.log(`The first error in ${name} (${form}): ${firstError}`)
   const failures = results.flatMap(({ name, failures }) => failures.map((title) => `${name}: ${title}`))
   for (const failure of failures) console.log(`Failed: ${failure}`)
-  for (const { name, form, isFlaky } of results)
-    if (isFlaky) console.log(`Flaky: ${name} (${form}) has failed and then passed without a change`)
-  const kept = results.filter(({ isKept }) => isKept).flatMap(costsOf).length
-  if (kept > 0) console.log(`${kept} of ${kept + costs.length} results of files were kept from earlier runs`)
   const skipped = skips.length > 0 ? `, ${skips.length} skipped` : ''
   console.log(`${sum(results.map(({ passed }) => passed))} passed, ${failures.length} failed${skipped}`)
 }
