@@ -5,7 +5,13 @@ on:
     branches: [main]
   pull_request:
   workflow_call:
-  # The option `server` reads undocumented properties of Node.js, which a new version can change.
+    inputs:
+      release:
+        description: Adds the steps of a release run
+        type: boolean
+        default: false
+  # Plays the extended run. It also tries the latest Node.js, since the option `server` reads
+  # undocumented properties, which a new version can change.
   schedule:
     - cron: '17 4 * * 1'
 
@@ -53,9 +59,8 @@ jobs:
   # The other stages. They need Debian 12 for Serf, Consul and etcd, and privileges for network namespaces.
   stage:
     name: Debian, shard ${{ matrix.shard }}
-    if: github.event_name != 'schedule'
     runs-on: ubuntu-latest
-    timeout-minutes: 45
+    timeout-minutes: ${{ github.event_name == 'schedule' && 120 || 45 }}
     strategy:
       fail-fast: false
       matrix:
@@ -70,7 +75,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          # The compatibility tests build earlier releases from their commits.
+          # The compatibility tests build the previous release from its commit.
           fetch-depth: 0
       - run: git config --global --add safe.directory '*'
       # The built releases, the servers and the lines of Node.js.
@@ -79,3 +84,9 @@ jobs:
           path: /var/cache/folkmoot
           key: tools-${{ hashFiles('test/support/released.ts', 'test/support/servers/*.sh', 'test/package/installations.ts', 'test/package/*/package-lock.json') }}
       - run: bash .ci/run --full pool
+        if: github.event_name != 'schedule' && !inputs.release
+      # The job `quick` has the remaining steps of a release run.
+      - run: bash .ci/run --release pool package compatibility
+        if: inputs.release
+      - run: bash .ci/run --extended
+        if: github.event_name == 'schedule'

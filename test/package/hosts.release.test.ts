@@ -8,7 +8,7 @@ import { existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from '
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
-import { IS_RELEASE } from '../support/scale.ts'
+import { IS_EXTENDED } from '../support/scale.ts'
 import {
   folderIn,
   hosts,
@@ -24,7 +24,7 @@ const skip = await withoutRegistry()
 
 const MANAGERS = ['npm', 'npm-12', 'pnpm-10', 'pnpm-11', 'pnpm-12', 'yarn', 'yarn-pnp', 'bun'] as const
 type Manager = (typeof MANAGERS)[number]
-/** CI runs these, each with its first build. A release runs the whole table. */
+/** A release run has these, each with its first build. An extended run has the whole table. */
 const MAIN_MANAGERS: readonly Manager[] = ['npm-12', 'pnpm-12', 'yarn']
 
 type Build = [node: string, module: string, typescript: string]
@@ -166,12 +166,12 @@ async function compile(folder: string, module: string, typescript: string): Prom
 }
 
 describe('installed, compiled and run', { concurrency: 1, skip }, () => {
-  for (const manager of IS_RELEASE ? MANAGERS : MAIN_MANAGERS) {
+  for (const manager of IS_EXTENDED ? MANAGERS : MAIN_MANAGERS) {
     test(`runs with ${manager}`, async (t) => {
       const [[first]] = TABLE[manager]
       const { folder, run } = await project(t, manager, first)
       writeFileSync(join(folder, 'main.mjs'), PROGRAM.replace(': string', ''))
-      for (const [version, module, typescript] of TABLE[manager].slice(0, IS_RELEASE ? undefined : 1)) {
+      for (const [version, module, typescript] of TABLE[manager].slice(0, IS_EXTENDED ? undefined : 1)) {
         const program = module === '' ? 'main.mjs' : await compile(folder, module, typescript)
         assert.equal(await run(version, program), outputOf(manager), `Node ${version}, module ${module}`)
       }

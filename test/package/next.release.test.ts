@@ -15,7 +15,7 @@ import { addressOf } from '../support/local.ts'
 import { tolerantMember } from '../support/members.ts'
 import { freePort } from '../support/networks/addresses.ts'
 import { isRunning } from '../support/processes/child-process.ts'
-import { IS_RELEASE } from '../support/scale.ts'
+import { IS_EXTENDED } from '../support/scale.ts'
 import { blockUnder, consumer, folderIn, hosts, run, withoutRegistry } from './installations.ts'
 
 const skip = await withoutRegistry()
@@ -135,7 +135,7 @@ test('runs in Next.js without settings', { skip }, async (t) => {
   assert.deepEqual(await answerOf(moveAway(t, folder), 'server.js'), [HOST])
 })
 
-if (IS_RELEASE) {
+if (IS_EXTENDED) {
   test("runs in Next.js with threads: 'one' and the documented setting", { skip }, async (t) => {
     const folder = await build(t, blockUnder('Next.js', 'js bundle'), 'one')
     assert.deepEqual(await answerOf(moveAway(t, folder), 'server.js'), [HOST])

@@ -1,8 +1,8 @@
 /** The variables that make a test larger, or give it other random inputs. */
 import type { Threads } from 'folkmoot'
 
-/** True in `npm run test:release`, which runs the full matrices. */
-export const IS_RELEASE: boolean = process.env.RELEASE === 'true'
+/** True in `npm run test:extended`, which runs the full matrices. */
+export const IS_EXTENDED: boolean = process.env.EXTENDED === 'true'
 
 /** True in `.ci/run`, where a missing program fails a test instead of skipping it. */
 export const IS_CI: boolean = process.env.CI === 'true'
@@ -13,8 +13,8 @@ export const SEED: number = numberFrom('SEED', 1)
 /** Multiplies the counts and durations of the tests that can run longer. */
 export const SCALE: number = numberFrom('SCALE', 1)
 
-/** The values of `threads` for a test that is not about threads: all three only before a release. */
-export const THREADS: readonly Threads[] = IS_RELEASE ? ['per-actor', 'one', 'none'] : ['per-actor']
+/** The values of `threads` for a test that is not about threads: all three only in an extended run. */
+export const THREADS: readonly Threads[] = IS_EXTENDED ? ['per-actor', 'one', 'none'] : ['per-actor']
 
 export function scaled(count: number): number {
   return Math.max(1, Math.round(count * SCALE))

@@ -1,7 +1,7 @@
 /**
  * Installs and builds what the later stages share, so that no download runs beside a test or
  * counts toward its timeout. Prints the directory of each line of Node.js as `LINE DIRECTORY`.
- * Its argument is the last stage of the run: `standard`, `full` or `release`.
+ * Its argument is the last stage of the run: `standard`, `full`, `release` or `extended`.
  */
 import { dirname } from 'node:path'
 import {
@@ -14,9 +14,9 @@ import {
   officialNode,
 } from '../../package/installations.ts'
 import { releasedFolder } from '../../support/released.ts'
-import { IS_RELEASE } from '../../support/scale.ts'
 
 const isFull = process.argv[2] !== 'standard'
+const hasToolchains = ['release', 'extended'].includes(process.argv[2])
 
 async function installNodes(): Promise<void> {
   for (const line of isFull ? NODE_LINES : ['24']) console.log(line, dirname(await nodeBinary(line)))
@@ -27,7 +27,7 @@ await Promise.all([
   installNodes(),
   isFull && hosts(),
   consumer(),
-  IS_RELEASE && bundlers(),
-  IS_RELEASE && frameworks(),
+  hasToolchains && bundlers(),
+  hasToolchains && frameworks(),
 ])
 releasedFolder()

@@ -16,7 +16,7 @@ before(() => {
 })
 
 const FILES = [
-  'integration/links/a.release.test.ts',
+  'integration/links/a.extended.test.ts',
   'integration/links/b.full.test.ts',
   'integration/links/c.test.ts',
   'integration/agent/d.quick.test.ts',
@@ -40,6 +40,13 @@ test('selects a stage by the suffix, and a subject with its costly files', () =>
   assert.deepEqual(selectFiles(FILES, ['standard', 'full'], []), FILES.slice(1, 3))
   assert.deepEqual(selectFiles(FILES, [], ['links']), [FILES[1], FILES[2], FILES[4]])
   assert.deepEqual(selectFiles(FILES, [], ['links/a']), [FILES[0]])
+})
+
+test('keeps the files of the extended run out of the stages of a release run', () => {
+  const files = [...FILES, 'package/links.release.test.ts']
+  assert.deepEqual(selectFiles(files, ['release'], []), [files[5]])
+  assert.deepEqual(selectFiles(files, ['extended'], []), [files[0]])
+  assert.deepEqual(selectFiles(files, [], ['links']), selectFiles(FILES, [], ['links']))
 })
 
 test('puts each file into exactly one batch', () => {

@@ -8,15 +8,15 @@ import { Cluster } from 'folkmoot'
 import { consul } from 'folkmoot/consul'
 import { eventually } from '../../../support/eventually.ts'
 import { freshIp } from '../../../support/networks/addresses.ts'
-import { IS_RELEASE } from '../../../support/scale.ts'
+import { IS_EXTENDED } from '../../../support/scale.ts'
 import { ConsulAgent } from '../../../support/servers/consul-server.ts'
 import { isReleasedByDrain } from '../../../support/servers/member-endings.ts'
 import { without } from '../../../support/servers/programs.ts'
 import { StoreMember } from '../../../support/servers/store-member.ts'
 import { LEAD_KEY } from '../../../support/servers/store-program.ts'
 
-/** A release uses the default, for which the guide gives the times. */
-const TTL_MS = IS_RELEASE ? 15_000 : 10_000
+/** An extended run uses the default, for which the guide gives the times. */
+const TTL_MS = IS_EXTENDED ? 15_000 : 10_000
 
 test('any member can lead, without being a node of Consul', { skip: without('consul') }, async (t) => {
   const server = await ConsulAgent.start(t)

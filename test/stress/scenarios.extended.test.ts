@@ -1,6 +1,6 @@
 /**
  * Plays each scenario of `npm run stress` for a short time, one after another. It takes longer than
- * a file may outside a release run, so set `RELEASE=true`.
+ * a file may outside an extended run, so set `EXTENDED=true`.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
