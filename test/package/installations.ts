@@ -207,6 +207,9 @@ export const frameworks = (): Promise<string> => locked('frameworks')
 /** A folder with servers and clients of GraphQL and tRPC, a proxy, and frameworks that handle signals. */
 export const services = (): Promise<string> => locked('services')
 
+/** A folder with PGlite and its server. */
+export const pglite = (): Promise<string> => locked('pglite')
+
 /** A folder with these packages, each given as `name@version`. `kind` has no hyphen. */
 export async function installed(kind: string, ...packages: string[]): Promise<string> {
   return await kept(kind, packages.join('-').replaceAll('/', '-'), async (folder) => {
