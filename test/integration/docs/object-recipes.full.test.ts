@@ -52,8 +52,8 @@ const LIMITER = `
   import { postgres } from 'folkmoot/postgres'
   import pg from 'pg'
 
-  if (DATABASE_URL) pool = new pg.Pool({ connectionString: DATABASE_URL }).on('error', () => undefined)
-  const storage = pool && postgres(pool).storage
+  if (DATABASE_URL) pool = new pg.Pool({ connectionString: DATABASE_URL })
+  const storage = pool && postgres(pool, { schema: 'folkmoot' }).storage
   const limiters = {
     api: limiter(cluster, 'api', { limit: ${LIMITS.api}, windowMs: 3_600_000, storage }),
     export: limiter(cluster, 'export', { limit: ${LIMITS.export}, windowMs: 3_600_000, storage }),
@@ -151,7 +151,8 @@ test('the limiter with a storage', { skip: skip || WITHOUT_POSTGRES }, async (t)
   const instances = await startService(t, 'limiter.mjs', LIMITER, 2, { DATABASE_URL: database.url() })
 
   await t.test('deletes the rows of windows that have ended', async () => {
-    const rows = () => sql(database.url(), "SELECT key FROM folkmoot_objects WHERE kind = 'limits/brief'")
+    const rows = () =>
+      sql(database.url(), "SELECT key FROM folkmoot.folkmoot_objects WHERE kind = 'limits/brief'")
     assert.equal(await post(instances[0], { name: 'brief', keys: ['가', '나'] }), '11')
     await eventually('no rows', async () => (await rows()).length === 0)
   })

@@ -77,7 +77,7 @@ test('stops serving a user that was changed outside the cluster', { skip }, asyn
   const app = await startInstance(t, await startOperator(t), database, 'web', FASTIFY)
   const url = `${app.url}/users/7`
   await put(url, { name: 'Ada' })
-  await sql(database, `UPDATE folkmoot_objects SET state = '{"profile":{"name":"민지"}}'`)
+  await sql(database, `UPDATE folkmoot.folkmoot_objects SET state = '{"profile":{"name":"민지"}}'`)
   assert.equal((await fetch(url)).status, 503, 'the open object is stale')
   assert.equal(await http('GET', url), '{"name":"민지"}')
 })
@@ -92,7 +92,7 @@ test('logs internal errors, and sends their text to no client', { skip }, async 
   }
   assert.equal(await responseTo('7', '{}'), '200 {}')
 
-  await sql(database, "ALTER TABLE folkmoot_objects ADD CONSTRAINT secret_rule CHECK (key <> '8')")
+  await sql(database, "ALTER TABLE folkmoot.folkmoot_objects ADD CONSTRAINT secret_rule CHECK (key <> '8')")
   assert.equal(await responseTo('8', '{"name":"민지"}'), '503 {"message":"Try again later"}')
   await app.prints(/secret_rule/)
 
