@@ -64,4 +64,10 @@ export interface ObjectStorage {
    * @internal
    */
   inspect?(): Promise<unknown>
+  /**
+   * Whether each row has this version, and is as durable as after a `write`. For a storage in which a read can
+   * show a row that a failover would lose.
+   * @internal
+   */
+  confirm?(kind: string, keys: readonly string[], version: string): Promise<boolean[]>
 }

@@ -180,16 +180,32 @@ export class StorageBatches {
   ): Promise<Write[]> {
     const rows = writes.map(({ row }) => row)
     const results = await this.#readVersions('check', rows)
-    return writes.filter((write, i) => {
+    const fail = ({ row }: Write) => row.onFailed(unknownOutcome(doubt))
+    const repeatable: Write[] = []
+    const visible: Write[] = []
+    for (const [i, write] of writes.entries()) {
       const result = results[i]
       const found = isError(result) ? undefined : result?.version
       // The absence of a row can return: another copy may have seen the new row, and have deleted it.
       const isUnchanged = found !== undefined && found === write.change.expectedVersion
-      if (isUnchanged && mayRepeat) return true
-      if (found === version) this.#onWritten(write, version)
-      else write.row.onFailed(unknownOutcome(doubt))
-      return false
-    })
+      if (isUnchanged && mayRepeat) repeatable.push(write)
+      else if (found === version) visible.push(write)
+      else fail(write)
+    }
+    const isDurable = await this.#confirm(visible, version)
+    for (const [i, write] of visible.entries()) {
+      if (isDurable[i]) this.#onWritten(write, version)
+      else fail(write)
+    }
+    return repeatable
+  }
+
+  /** A row can be visible although no standby has it. There is one attempt, since the standby may stay away. */
+  async #confirm(writes: readonly Write[], version: string): Promise<boolean[]> {
+    const { storage, kind } = this.#context
+    if (storage.confirm === undefined || writes.length === 0) return writes.map(() => true)
+    const keys = writes.map(({ row }) => row.key)
+    return storage.confirm(kind, keys, version).catch(() => writes.map(() => false))
   }
 
   /** Tries until the storage responds. Rejects only at the shutdown. */

@@ -50,6 +50,12 @@ class Script {
     },
   })
 
+  /** Makes it a storage in which a visible row may not be durable. */
+  withStandby(): this {
+    this.#storage.confirm = (_, keys, version) => this.#ask({ text: ['confirm', ...keys].join(' '), version })
+    return this
+  }
+
   /** A response waits for this row. Without `change`, it has only read. */
   confirm(key: string, version: string | undefined, change?: { state: string | undefined }): Row {
     const row = new Row(key, version, { enqueue: (one) => this.batches.commit(one), onFailed() {} })
@@ -154,6 +160,36 @@ test('finds the outcome of a lost response in the rows, and never repeats an ins
     ...{ overtaken: UNCONFIRMED, gone: UNCONFIRMED, absent: UNCONFIRMED },
   })
   assert.equal(script.counts.conflicts, undefined)
+})
+
+test('confirms a row that it finds after a lost response only if the storage calls it durable', async () => {
+  const script = new Script().withStandby()
+  for (const key of ['overtaken', 'changed', 'unchanged', '방']) script.write(key, 'v1')
+  const { version } = await script.respond('write overtaken changed unchanged 방', lost())
+  const found = [{ version: 'v2' }, { version }, { version: 'v1' }, { version }]
+  await script.respond('check overtaken changed unchanged 방', found)
+  assert.deepEqual(script.outcomes, { overtaken: UNCONFIRMED })
+  assert.equal((await script.respond('confirm changed 방', [false, true])).version, version)
+  await script.respond('write unchanged', lost())
+  await script.respond('check unchanged', [{ version: 'v1' }])
+  await script.respond('write unchanged', [true])
+  script.assertEnded({
+    overtaken: UNCONFIRMED,
+    changed: UNCONFIRMED,
+    unchanged: 'confirmed',
+    방: 'confirmed',
+  })
+})
+
+test('leaves the outcome of visible rows unknown if their confirmation fails, and writes on', async () => {
+  const script = new Script().withStandby()
+  for (const key of ['a', 'b', 'c']) script.write(key, 'v1')
+  const { version } = await script.respond('write a b c', lost())
+  await script.respond('check a b c', [{ version }, { version }, { version: 'v1' }])
+  await script.respond('confirm a b', lost())
+  await script.respond('write c', [true])
+  script.assertEnded({ a: UNCONFIRMED, b: UNCONFIRMED, c: 'confirmed' })
+  assert.equal(script.counts.writes, 1)
 })
 
 test('does not call a copy stale whose own abandoned write commits later', async () => {
