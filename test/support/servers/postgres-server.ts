@@ -1,14 +1,18 @@
-/** Debian's PostgreSQL and PgBouncer, on loopback addresses that no other test uses. */
-import { type ChildProcess, execFile, execFileSync, spawn } from 'node:child_process'
+/**
+ * Debian's PostgreSQL and PgBouncer, on loopback addresses that no other test uses. The variable `POSTGRES` names
+ * another binary, with its tools beside it.
+ */
+import assert from 'node:assert/strict'
+import { type ChildProcess, execFile, execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { chownSync, existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { chownSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import pg from 'pg'
 import { eventually } from '../eventually.ts'
 import { freePort, freshIp } from '../networks/addresses.ts'
-import { isRunning, killAtExit } from '../processes/child-process.ts'
+import { freeze, isRunning, killAtExit } from '../processes/child-process.ts'
 import { IS_CI } from '../scale.ts'
 import type { Scope } from './programs.ts'
 
@@ -20,7 +24,8 @@ host all all 127.0.0.0/8 trust
 host replication all 127.0.0.0/8 trust
 `
 const newest = existsSync(VERSIONS) ? Math.max(...readdirSync(VERSIONS).map(Number)) : 0
-const programOf = (name: string) => join(VERSIONS, String(newest), 'bin', name)
+const POSTGRES = process.env.POSTGRES || join(VERSIONS, String(newest), 'bin', 'postgres')
+const programOf = (name: string) => join(dirname(POSTGRES), name)
 
 export const HAS_POSTGRES = existsSync(programOf('postgres'))
 
@@ -37,12 +42,25 @@ function account(): { uid?: number; gid?: number } {
   return { uid: id('-u'), gid: id('-g') }
 }
 
+/**
+ * The account cannot reach programs in root's home, such as those of its cache. In a user namespace, root keeps
+ * its files and has the ID of the account.
+ */
+function launcher(): { prefix: string[]; uid?: number; gid?: number } {
+  const ids = account()
+  if (ids.uid === undefined || spawnSync('test', ['-x', POSTGRES], ids).status === 0)
+    return { prefix: [], ...ids }
+  return { prefix: ['unshare', `--map-user=${ids.uid}`, `--map-group=${ids.gid}`] }
+}
+
 export class PostgresServer {
   readonly ip: string
   readonly port: number
   readonly #folder = mkdtempSync(join(tmpdir(), 'folkmoot-postgres-'))
-  readonly #options = { ...account(), cwd: this.#folder }
+  readonly #options = { ...launcher(), cwd: this.#folder }
   readonly #children: ChildProcess[] = []
+  /** The IDs of the processes that `hang()` has stopped. */
+  readonly #stopped: number[] = []
   #postmaster: ChildProcess | undefined
   #databases = 0
   #output = ''
@@ -53,6 +71,7 @@ export class PostgresServer {
     const { uid, gid } = this.#options
     if (uid !== undefined && gid !== undefined) chownSync(this.#folder, uid, gid)
     t.after(async () => {
+      for (const pid of this.#stopped) process.kill(pid, 'SIGCONT')
       await Promise.all(this.#children.map(quit))
       rmSync(this.#folder, { recursive: true, force: true, maxRetries: 3 })
     })
@@ -63,7 +82,7 @@ export class PostgresServer {
     const server = new PostgresServer(t, await freePort(bridgeIp ?? '127.0.0.1'), bridgeIp)
     const access = bridgeIp === undefined ? ACCESS : `${ACCESS}host all all ${bridgeIp}/24 trust\n`
     const flags = ['-D', 'data', '-U', 'postgres', '-A', 'trust', '-E', 'UTF8', '--no-locale', '--no-sync']
-    await promisify(execFile)(programOf('initdb'), flags, server.#options)
+    await server.#execute('initdb', flags)
     writeFileSync(join(server.#folder, 'data', 'pg_hba.conf'), access)
     await server.restart()
     return server
@@ -73,9 +92,22 @@ export class PostgresServer {
   async replica(t: Scope): Promise<PostgresServer> {
     const replica = new PostgresServer(t, await freePort('127.0.0.1'))
     const flags = ['-d', this.url(), '-D', 'data', '--write-recovery-conf', '--checkpoint=fast', '--no-sync']
-    await promisify(execFile)(programOf('pg_basebackup'), flags, replica.#options)
+    await replica.#execute('pg_basebackup', flags)
     await replica.restart()
     return replica
+  }
+
+  /** Starts a replica for which each commit waits, also after a `restart()`. */
+  async synchronousStandby(t: Scope): Promise<PostgresServer> {
+    const standby = await this.replica(t)
+    await sql(this.url(), "ALTER SYSTEM SET synchronous_standby_names = '*'")
+    await sql(this.url(), 'SELECT pg_reload_conf()')
+    const isSynchronous = "SELECT FROM pg_stat_replication WHERE sync_state = 'sync'"
+    await eventually(
+      'the standby is synchronous',
+      async () => (await sql(this.url(), isSynchronous)).length > 0,
+    )
+    return standby
   }
 
   /** Makes a replica a primary, with the changes that it has received. */
@@ -96,12 +128,21 @@ export class PostgresServer {
 
   /** Runs a client program on a database. Relative paths are in the server's temporary folder. */
   async run(program: 'pg_dump' | 'pg_restore', database: string, ...args: string[]): Promise<void> {
-    await promisify(execFile)(programOf(program), ['--dbname', this.url(database), ...args], this.#options)
+    await this.#execute(program, ['--dbname', this.url(database), ...args])
   }
 
   /** Stops it without a checkpoint, so that it has to recover as after a crash. */
   async crash(): Promise<void> {
     if (this.#postmaster !== undefined) await quit(this.#postmaster)
+  }
+
+  /** Stops all its processes, as on a machine that hangs. The kernel still accepts connections. */
+  async hang(): Promise<void> {
+    const postmaster = this.#postmaster ?? assert.fail('the server has not started')
+    await freeze(postmaster)
+    const children = childrenOf(postmaster)
+    for (const pid of children) process.kill(pid, 'SIGSTOP')
+    this.#stopped.push(...children, Number(postmaster.pid))
   }
 
   /** `more` has settings for this run, such as `synchronous_commit=off`. */
@@ -132,8 +173,14 @@ export class PostgresServer {
     return url
   }
 
+  async #execute(program: string, args: readonly string[]): Promise<void> {
+    const [command, ...rest] = [...this.#options.prefix, programOf(program), ...args]
+    await promisify(execFile)(command, rest, this.#options)
+  }
+
   #spawn(program: string, args: readonly string[]): ChildProcess {
-    const child = spawn(program, args, { ...this.#options, stdio: ['ignore', 'ignore', 'pipe'] })
+    const [command, ...rest] = [...this.#options.prefix, program, ...args]
+    const child = spawn(command, rest, { ...this.#options, stdio: ['ignore', 'ignore', 'pipe'] })
     killAtExit(child)
     this.#children.push(child)
     child.stderr.setEncoding('utf8').on('data', (text: string) => {
@@ -150,11 +197,22 @@ export class PostgresServer {
   }
 }
 
+function childrenOf(parent: ChildProcess): number[] {
+  const isChild = (pid: number) => {
+    try {
+      return readFileSync(`/proc/${pid}/status`, 'utf8').includes(`\nPPid:\t${parent.pid}\n`)
+    } catch {
+      return false // It has ended.
+    }
+  }
+  return readdirSync('/proc').map(Number).filter(Number.isInteger).filter(isChild)
+}
+
 /** Unlike SIGKILL, this lets PostgreSQL end its processes and remove its shared memory. */
 async function quit(child: ChildProcess): Promise<void> {
   if (!isRunning(child)) return
   const ended = once(child, 'exit')
-  child.kill(child.spawnfile === PGBOUNCER ? 'SIGKILL' : 'SIGQUIT')
+  child.kill(child.spawnargs.includes(PGBOUNCER) ? 'SIGKILL' : 'SIGQUIT')
   await ended
 }
 

@@ -71,7 +71,7 @@ describe('the schema of the tables', { skip: WITHOUT_POSTGRES }, () => {
     )
     assert.deepEqual(await tablesAt(url), ['public.folkmoot_leases', 'public.folkmoot_objects'])
 
-    await sql(url, guideSql('SET SCHEMA'))
+    await sql(url, guideSql('SET SCHEMA', 'folkmoot'))
     await store(later.storage, 'wallets', change('민수', version, '101'))
     await later.store.lead('job', () => undefined)
     assert.deepEqual(await tablesAt(url), ['folkmoot.folkmoot_leases', 'folkmoot.folkmoot_objects'])

@@ -218,6 +218,49 @@ describe('the table of objects', { skip: WITHOUT_POSTGRES }, () => {
       assert.deepEqual(warnings, [])
     })
 
+  test('gives the refusal of a constraint or a trigger its SQLSTATE', async (t) => {
+    const { url, storage } = await emptyDatabase(t)
+    await sql(
+      url,
+      `${MIGRATION} ALTER TABLE folkmoot_objects ADD CHECK (state::text <> '-1');
+      ${guideSql('CREATE UNIQUE INDEX')}
+      CREATE FUNCTION veto() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE ''vetoed''; END';
+      CREATE CONSTRAINT TRIGGER veto AFTER INSERT ON folkmoot_objects INITIALLY DEFERRED
+        FOR EACH ROW WHEN (NEW.key = 'veto') EXECUTE FUNCTION veto()`,
+    )
+    const user = '{"email":"민수"}'
+    const changes = [
+      created('first', user),
+      created('second', user),
+      created('negative', '-1'),
+      created('veto'),
+    ]
+    const results = await storage.write('users', changes, crypto.randomUUID())
+    assert.deepEqual(
+      results.map((result) => result === true || Object(result).sqlState),
+      [true, '23505', '23514', 'P0001'],
+    )
+  })
+
+  test('confirms only the rows that have the version, and neither changes nor waits for any', async (t) => {
+    const { url, storage, begin } = await emptyDatabase(t)
+    const version = await store(
+      storage,
+      'kind',
+      ...['방', 'changed', 'locked', 'b'].map((key) => created(key)),
+    )
+    await store(storage, 'kind', change('changed', version, '1'))
+    await store(storage, 'other', created('방'))
+    const operator = await begin()
+    await operator.query(`DELETE FROM folkmoot_objects WHERE key = 'locked'`)
+    const tuples = 'SELECT key, xmin::text FROM folkmoot_objects ORDER BY kind, key'
+    const before = await sql(url, tuples)
+    const confirmed = await storage.confirm?.('kind', ['changed', '방', 'missing', 'locked', 'b'], version)
+    assert.deepEqual(confirmed, [false, true, false, false, true])
+    assert.deepEqual(await storage.confirm?.('other', ['방'], version), [false])
+    assert.deepEqual(await sql(url, tuples), before)
+  })
+
   test('writes the other keys while an operator holds some rows', async (t) => {
     const { storage, begin, warnings } = await emptyDatabase(t)
     const version = await store(storage, 'kind', ...['locked', 'updated', 'free'].map((key) => created(key)))

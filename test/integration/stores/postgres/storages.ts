@@ -7,7 +7,10 @@ import { open } from './stores.ts'
 
 export const NOT_RUN = { code: 'ERR_STORE_UNAVAILABLE', mayHaveRun: false }
 
-export const guideSql = (part: string): string => blockWith('docs/guide/storage.md', part)
+/** The block with this part, for a table in `schema` instead of the guide's `folkmoot`. */
+export function guideSql(part: string, schema = 'public'): string {
+  return blockWith('docs/guide/storage.md', part).replace(/\bfolkmoot(?=[.; ])/g, schema)
+}
 
 export interface SentQuery {
   readonly name: string | undefined

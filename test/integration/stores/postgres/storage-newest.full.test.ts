@@ -1,0 +1,25 @@
+/** The tests of the storage once more, on the newest PostgreSQL. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { WITHOUT_NEWEST } from './newest-server.ts'
+
+const MIN_VERSION = 180_000
+
+test('the newest PostgreSQL is the server of these tests', { skip: WITHOUT_NEWEST }, async (t) => {
+  const { PostgresServer, sql } = await import('../../../support/servers/postgres-server.ts')
+  const server = await PostgresServer.start(t)
+  const [{ server_version_num: version }] = await sql(server.url(), 'SHOW server_version_num')
+  t.diagnostic(`version ${version}`)
+  assert.ok(Number(version) >= MIN_VERSION)
+})
+
+if (!WITHOUT_NEWEST)
+  await Promise.all([
+    import('./schemas.full.test.ts'),
+    import('./storage-contract.test.ts'),
+    import('./storage-failovers.full.test.ts'),
+    import('./storage-outages.full.test.ts'),
+    import('./storage-pools.full.test.ts'),
+    import('./storage-setups.full.test.ts'),
+    import('./storage-texts.test.ts'),
+  ])
