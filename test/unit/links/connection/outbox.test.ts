@@ -94,12 +94,15 @@ test('searches a queue once after a cancellation, and not at other ticks', (t) =
 })
 
 for (const [when, topics, isKept, act] of [
-  ['among few', 15, true, (outbox) => outbox.tick()],
-  ['among 16, before a tick', 16, true, () => undefined],
-  ['among 16, after a tick', 16, false, (outbox) => outbox.tick()],
+  ['among 16, also after a tick', 16, true, (outbox) => outbox.tick()],
   ['among 17', 17, false, () => undefined],
   ['after a removal', 2, false, (outbox) => outbox.remove(() => false)],
-  ['after its throttle', 2, false, (outbox) => outbox.throttle('0', 0) && outbox.resume('0')],
+  [
+    'that is throttled, after a removal',
+    2,
+    true,
+    (outbox) => outbox.throttle('0', 1) && outbox.remove(() => false),
+  ],
 ] satisfies [string, number, boolean, (outbox: LinkOutbox) => unknown][])
   test(`${isKept ? 'keeps' : 'forgets'} the place of an idle topic ${when}`, () => {
     const { outbox } = queued(...Array.from({ length: topics }, (_, i) => sized(100, `${i}`)))
@@ -112,7 +115,8 @@ for (const [when, topics, isKept, act] of [
 test('keeps the new frames of a topic that was emptied before its turn', () => {
   const { outbox } = queued(...numbers(20).map((i) => sized(100, `t${i}`)))
   const [{ topic }] = outbox
-  outbox.remove(() => true, topic)
+  // So many idle lanes are dropped.
+  for (const i of numbers(15)) outbox.remove(() => true, `t${i}`)
   outbox.push(sized(100, topic))
   outbox.resume(topic)
   drain(outbox, 1)

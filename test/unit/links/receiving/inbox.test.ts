@@ -3,7 +3,14 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { LinkEnvironment } from '../../../../src/links/context.ts'
 import { FRAME, type Frame, frameOf, OVERHEAD_BYTES } from '../../../../src/links/frames/protocol.ts'
-import { type Caller, Lane, Load, Origin, type Subscriber } from '../../../../src/links/receiving/call.ts'
+import {
+  type Call,
+  type Caller,
+  HandlerLoad,
+  Load,
+  Origin,
+  type Subscriber,
+} from '../../../../src/links/receiving/call.ts'
 import { Inbox } from '../../../../src/links/receiving/inbox.ts'
 import { StuckTopics } from '../../../../src/links/receiving/stuck-topics.ts'
 import { type Entry, TopicSubscribers } from '../../../../src/links/receiving/topic-subscribers.ts'
@@ -84,28 +91,45 @@ test('counts waiting and running calls toward their sender and the process', asy
   }
 })
 
-test('keeps 16 idle topics of a sender until a tick, and fewer until it is gone', async () => {
+test('keeps up to 16 idle topics of a sender, until it is gone', async () => {
   const { send, origin, finish } = receiving()
   for (const i of numbers(20)) send(`t${i}`)
   await finish()
-  assert.deepEqual(origin.lanes.size, 16)
-  send([...origin.lanes.keys()][0])
   origin.tick()
-  await finish()
-  origin.tick()
-  assert.deepEqual(origin.lanes.size, 1)
+  assert.equal(origin.lanes.size, 5)
   origin.links.clear()
   origin.tick()
-  assert.deepEqual(origin.lanes.size, 0)
+  assert.equal(origin.lanes.size, 0)
 })
 
-test('closes no lane that has calls or has replaced another', () => {
+test('drops no lane that has calls', () => {
   const { send, origin } = receiving(1)
   send()
   send()
   for (const i of numbers(20)) send(`t${i}`)
-  for (const lane of [...origin.lanes.values(), new Lane(origin, 't')]) lane.closeIfIdle()
-  assert.deepEqual(origin.lanes.size, 21)
+  origin.lanes.dropIdle()
+  assert.equal(origin.lanes.size, 21)
+})
+
+test('lists the running calls of a subscription in order, whichever finish first', () => {
+  for (const order of [
+    [0, 1, 2],
+    [1, 0, 2],
+    [1, 2, 0],
+    [2, 1, 0],
+  ]) {
+    const load = new HandlerLoad()
+    const entries = [0, 1, 2].map((size) => load.add(fake<Call>({ size, isJob: false })))
+    const left = new Set([0, 1, 2])
+    for (const i of order) {
+      load.remove(entries[i])
+      left.delete(i)
+      assert.deepEqual(
+        load.calls.map(({ size }) => size),
+        [...left],
+      )
+    }
+  }
 })
 
 test('fails the requests of a saturated sender, and does not pile up their topics', () => {
@@ -121,16 +145,17 @@ test('fails the requests of a saturated sender, and does not pile up their topic
   tick(1)
   assert.equal(log.length, 100)
   assert.equal(running.length, 0)
-  assert.equal(origin.lanes.size, 16)
+  const lanes = [...origin.lanes.values()]
+  assert.ok(lanes.length <= 16)
   assert.ok(origin.ready.length <= 32)
   origin.runningHandlers = SENDER_LIMIT - 1
   tick(1)
   assert.deepEqual(running.length, 1)
-  for (const topic of origin.lanes.keys()) send(topic)
+  for (const { topic } of lanes) send(topic)
   origin.runningHandlers = origin.idleTicks = 0
   tick(1)
   turn()
-  assert.deepEqual(running.length, 18)
+  assert.deepEqual(running.length, lanes.length + 2)
 })
 
 test('blames the topic with the most handlers for a stuck sender, once', () => {
