@@ -6,6 +6,7 @@
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
+import nodeModule from 'node:module'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
@@ -75,6 +76,22 @@ test('creates a cluster in a preloaded file', async (t) => {
     'app.mjs',
   ])
   assert.equal(output, 'members 1\n')
+})
+
+test('threads use the compile cache that the application has enabled', {
+  skip: !('enableCompileCache' in nodeModule) && 'this Node.js has no compile cache',
+}, async (t) => {
+  const program = `import nodeModule from 'node:module'
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+nodeModule.enableCompileCache('캐시')
+await import('./member.mjs')
+// Only the threads load this class.
+const hasDetector = (file) => file.isFile() && readFileSync(join(file.parentPath, file.name)).includes('Prober')
+console.log(readdirSync('캐시', { recursive: true, withFileTypes: true }).some(hasDetector))
+`
+  const output = await runIn(t, { 'member.mjs': MEMBER, 'app.mjs': program }, () => ['app.mjs'])
+  assert.equal(output, 'members 1\ntrue\n')
 })
 
 test('starts threads and handlers from a program in --eval', async (t) => {
