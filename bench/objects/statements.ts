@@ -66,6 +66,11 @@ export async function change(pool: pg.Pool, how: Change, key: string): Promise<v
   }
 }
 
+export async function read(pool: pg.Pool, key: string): Promise<number> {
+  const { rows } = await pool.query({ name: 'get', text: STATEMENTS.get, values: [key] })
+  return rows[0].state.count
+}
+
 /** Returns the function that adds a delayed job. With `onDue`, this process also runs the jobs. */
 export async function delayedJobs<Value>(
   connectionString: string,

@@ -184,6 +184,9 @@ export const START_ROWS: readonly StartRow[] = [
   ...['version', 'keygen'].map((name) =>
     row(`command: ${name}`, ['Serf-agent'], (system) => timed([...commandOf(system), name])),
   ),
+  row('command: version, beside an empty program', ['node'], (system) =>
+    timed(system === 'node' ? [process.execPath, '-e', '0'] : [...commandOf(system), 'version']),
+  ),
   ...COMMANDS.map((line) =>
     row(`command: ${line}`, ['Serf-agent'], (system, servers) => remoteCommand(line, system, servers)),
   ),

@@ -12,6 +12,7 @@ export const HEADERS = { tenant: 'acme', 'request-id': '0b9e4f52-7d1c-4a8e', loc
 export const PRESENCE = { entries: 5_000, rooms: 500 }
 
 const ITEM_BYTES = 95
+const DATED_ITEM_BYTES = 110
 
 export type Value = Uint8Array | string | object
 
@@ -20,7 +21,22 @@ export interface Codec {
   decode(payload: Uint8Array | string): unknown
 }
 
+function datedItems(size: number) {
+  return Array.from({ length: size / DATED_ITEM_BYTES }, (_, i) => {
+    const item = {
+      sku: `A-${10_000 + i}`,
+      title: `article number ${i}`,
+      price: 199 + (i % 977),
+      gift: i % 5 === 0,
+    }
+    // Cloned, so that its strings are flat.
+    return structuredClone({ ...item, at: new Date(1e12 + 1_000 * i) })
+  })
+}
+
 export function payloadOf({ format, size }: Row): Value {
+  if (format === 'dates') return datedItems(size)
+  if (format === 'map') return new Map(datedItems(size).map((item) => [item.sku, item]))
   if (format === 'bytes') return randomBytes(size).fill(0, 0, 1)
   if (format === 'letter') return randomBytes(size).fill('P', 0, 1)
   if (format === 'text') return Buffer.alloc(size, 'a line of plain text. ').toString()
@@ -41,6 +57,7 @@ export function payloadOf({ format, size }: Row): Value {
 }
 
 export const isBinary = ({ format }: Row): boolean => format === 'bytes' || format === 'letter'
+export const hasDates = ({ format }: Row): boolean => format === 'dates' || format === 'map'
 export const hasSchema = ({ format }: Row): boolean => format === 'typed' || format === 'msgpack'
 
 export async function orderSchema(): Promise<ZodType> {

@@ -1,5 +1,12 @@
-/** PostgreSQL without Folkmoot: an update with a version, a notification, and the delayed jobs of pg-boss. */
-import { CHANGES_CHANNEL, CREATE_STATES, change, delayedJobs, poolOf } from '../../objects/statements.ts'
+/** PostgreSQL without Folkmoot: a read, an update with a version, a notification, and the delayed jobs of pg-boss. */
+import {
+  CHANGES_CHANNEL,
+  CREATE_STATES,
+  change,
+  delayedJobs,
+  poolOf,
+  read,
+} from '../../objects/statements.ts'
 import { payloadOf } from '../values.ts'
 import { KEYS, keyOf, WatchedKeys } from './plumbing.ts'
 import type { Open } from './system.ts'
@@ -11,6 +18,7 @@ export const open: Open = async ({ database = '' }) => ({
     const state = JSON.stringify({ count: 0, value: payloadOf(row) })
     await pool.query('INSERT INTO states SELECT unnest($1::text[]), 0, 0, $2', [KEYS, state])
     if (row.via === 'method') return (_, i) => change(pool, 'with a version', keyOf(i))
+    if (row.via === 'read') return (_, i) => read(pool, keyOf(i))
     const watched = new WatchedKeys()
     const listener = await pool.connect()
     listener.on('notification', ({ payload = '' }) => watched.onSeen(JSON.parse(payload).key))

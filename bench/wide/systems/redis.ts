@@ -1,16 +1,14 @@
 /** node-redis over TLS. */
-import { setTimeout as sleep } from 'node:timers/promises'
 import { HOST } from '../../../test/support/processes/brokers.ts'
 import { PendingRequests, whenReady } from '../../messaging/clients/client.ts'
 import { bodyOf, frameOf, idOf, redisClient } from '../../messaging/clients/redis.ts'
-import type { Row } from '../rows.ts'
-import { codecOf, handlerOf, PRESENCE, topicOf, topicsOf, type Value } from '../values.ts'
-import { callerOf, keyOf, responderOf, WatchedKeys } from './plumbing.ts'
+import { hasMethods, type Row } from '../rows.ts'
+import { codecOf, handlerOf, PRESENCE, topicOf, topicsOf } from '../values.ts'
+import { callerOf, responderOf } from './plumbing.ts'
+import { objectOperation, pollAlarms } from './redis-objects.ts'
 import type { Open } from './system.ts'
 
-const LOCK = { condition: 'NX', expiration: { type: 'PX', value: 10_000 } } as const
-
-const ALARM_POLL_MS = 10
+const hasObjects = (row: Row): boolean => row.via === 'objects' || hasMethods(row)
 
 export const open: Open = async ({ layout, brokerPort }) => {
   const publisher = await redisClient(HOST, brokerPort, 'TLS')
@@ -23,33 +21,10 @@ export const open: Open = async ({ layout, brokerPort }) => {
   }
   const pending = new PendingRequests()
 
-  /** The caller locks and loads in one round trip, and saves and unlocks in another. No two calls share a key. */
-  async function change({ topic, via }: Row, key: string, value: Value, token: number): Promise<void> {
-    const [name, lock] = [`${topic} ${key}`, `lock ${key}`]
-    const [, saved] = await Promise.all([publisher.set(lock, String(token), LOCK), publisher.get(name)])
-    const object = saved === null ? { changes: 0, key, value } : JSON.parse(saved)
-    object.changes += 1
-    const text = JSON.stringify(object)
-    await Promise.all([
-      publisher.set(name, text),
-      publisher.del(lock),
-      via === 'watch' && publisher.publish(topic, text),
-    ])
-  }
-
-  /** A sorted set has the times. An alarm is removed after it has run. */
-  async function pollAlarms({ topic }: Row, onAlarm: (value: unknown) => void): Promise<void> {
-    for (;;) {
-      const due = await publisher.zRangeByScore(topic, 0, Date.now())
-      for (const alarm of due) onAlarm(JSON.parse(alarm).value)
-      await (due.length > 0 ? publisher.zRem(topic, due) : sleep(ALARM_POLL_MS))
-    }
-  }
-
   return {
     async serve(row) {
-      // The topic of a watch carries its changes.
-      if (row.via === 'watch') return
+      // The caller of an object runs its code itself.
+      if (hasObjects(row)) return
       const respond = await responderOf(row)
       const onRequest = (frame: Buffer) =>
         whenReady(
@@ -60,12 +35,7 @@ export const open: Open = async ({ layout, brokerPort }) => {
     },
 
     async caller(row) {
-      if (row.via === 'objects' || row.via === 'method') return (value, i) => change(row, keyOf(i), value, i)
-      if (row.via === 'watch') {
-        const watched = new WatchedKeys()
-        await subscriber.subscribe(row.topic, (object) => watched.onSeen(JSON.parse(object).key))
-        return (value, i) => watched.change((key) => change(row, key, value, i))
-      }
+      if (hasObjects(row)) return objectOperation(publisher, subscriber, row)
       if (row.via === 'churn')
         return async (_, i) => {
           await subscriber.subscribe(`${row.topic}.${i}`, () => undefined)
@@ -84,7 +54,7 @@ export const open: Open = async ({ layout, brokerPort }) => {
     async listen(row, onMessage) {
       const { decode } = await codecOf(row)
       const handler = handlerOf(row, (payload: Buffer, _channel: Buffer) => onMessage(decode(payload)))
-      if (row.via === 'alarm') return void pollAlarms(row, onMessage)
+      if (row.via === 'alarm') return void pollAlarms(publisher, row, onMessage)
       if (row.via !== 'presence') return subscriber.subscribe(topicsOf(row), handler, true)
       return subscriber.subscribe(row.topic, (change) => {
         const { value } = JSON.parse(change)
@@ -94,9 +64,7 @@ export const open: Open = async ({ layout, brokerPort }) => {
 
     async publisher(row) {
       const { encode } = await codecOf(row)
-      if (row.via === 'alarm')
-        return (value, i) =>
-          void publisher.zAdd(row.topic, { score: Date.now(), value: JSON.stringify({ i, value }) })
+      if (row.via === 'alarm') return objectOperation(publisher, subscriber, row)
       if (row.via !== 'presence') return (value, i) => void publisher.publish(topicOf(row, i), encode(value))
       // A hash for each room, and a message for each change. It has no heartbeats and no sweeper.
       return (value, i) => {

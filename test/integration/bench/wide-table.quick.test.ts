@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { ROWS, TRACKED_ROWS } from '../../../bench/wide/rows.ts'
 import { tablesOf } from '../../../bench/wide/table.ts'
 import { isWarm } from '../../../bench/wide/turns.ts'
 import { markdownTable } from '../../support/report/terminal.ts'
@@ -66,4 +67,12 @@ test('a system is warm when each of its working processes is, whatever their sum
   assert.equal(isWarm([3_000, 1_500, 1_500], true), true)
   assert.equal(isWarm([1_500, 20], true), true)
   assert.equal(isWarm([600, 500], false), true)
+})
+
+test('each tracked row of the warm processes exists once, with its alternative', () => {
+  for (const [name, peer] of TRACKED_ROWS) {
+    if (peer === 'node') continue
+    const found = ROWS.filter((row) => row.name === name && row.peers.includes(peer))
+    assert.equal(found.length, 1, name)
+  }
 })

@@ -37,16 +37,19 @@ test('measures the chosen rows beside their alternatives and floors', async () =
   }
 })
 
-for (const [group, needs] of [
-  ['methods', 'Redis'],
-  ['stored', 'PostgreSQL'],
+for (const [group, needs, count] of [
+  ['methods', 'Redis', 5],
+  ['states', 'Redis', 7],
+  ['stored', 'PostgreSQL', 5],
 ] as const)
-  test(`measures methods, watches and alarms beside ${needs}`, {
+  test(`measures the group ${group} beside ${needs} and the previous release`, {
     skip: !IS_CI && (remediesFor([needs]) ?? false),
   }, async () => {
     const [{ rows }] = (await wide.run({ ...QUICK, rows: [group], withRelease: true })).tables
-    assert.equal(rows.length, 4)
-    for (const row of rows) assert.ok(ratioOf(row['CPU ratio']) > 0, String(row.operation))
+    assert.equal(rows.length, count)
+    for (const row of rows)
+      for (const column of ['CPU ratio', 'CPU ratio of previous'])
+        assert.ok(ratioOf(row[column]) > 0, `${row.operation}: ${column}`)
   })
 
 test('runs a command that needs the token of its agent', async () => {
