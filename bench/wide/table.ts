@@ -50,6 +50,7 @@ export function cellsOf({ name, systems }: Measured): Cells {
     ...Object.fromEntries(
       builds.map((one) => [`Folkmoot / ${one}`, ratios(values('Folkmoot'), values(one))]),
     ),
+    ...(has('previous') && { 'elapsed time, Folkmoot / previous': ratio('Folkmoot', 'previous', 'elapsed') }),
   }
 }
 

@@ -20,11 +20,11 @@ test('compares each row with its cheapest alternative and with the previous buil
     measured('alone', { Folkmoot: [5], previous: [5] }),
   ])
   assert.deepEqual(markdownTable(rows).split('\n').slice(2, 7), [
-    '| operation | CPU ratio | Folkmoot, µs | cheapest alternative | its µs | ratio of elapsed time | CPU ratio of previous | Folkmoot / previous |',
-    '| --- | ---: | ---: | --- | ---: | ---: | ---: | ---: |',
-    '| new | 3 | 6 | HTTPS | 2 | 6 |  |  |',
-    '| fast | 0.5 | 2 | Redis | 3 | 1 | 1 | 0.5 |',
-    '| alone |  | 5 |  |  |  |  | 1 |',
+    '| operation | CPU ratio | Folkmoot, µs | cheapest alternative | its µs | ratio of elapsed time | CPU ratio of previous | Folkmoot / previous | elapsed time, Folkmoot / previous |',
+    '| --- | ---: | ---: | --- | ---: | ---: | ---: | ---: | ---: |',
+    '| new | 3 | 6 | HTTPS | 2 | 6 |  |  |  |',
+    '| fast | 0.5 | 2 | Redis | 3 | 1 | 1 | 0.5 | 1 |',
+    '| alone |  | 5 |  |  |  |  | 1 | 2 |',
   ])
   assert.deepEqual(counts.rows, [
     { build: 'Folkmoot', 'rows with a ratio': 2, 'above 1': 1, 'at most 0.5': 1, 'at their goal': 1 },
