@@ -38,7 +38,7 @@ export async function loadState(request: LoadRequest): Promise<Loaded> {
     )
   const state = stored === undefined ? stateOf(origin) : decodeRow(stored.state)
   const track = (value: unknown): TrackedState | undefined => {
-    if (batches === undefined && settings.initial === undefined) return undefined
+    if (!settings.isTracked) return undefined
     const row =
       batches &&
       new Row(key, stored?.version, { enqueue: (one) => batches.commit(one), onFailed: onRowFailed })
