@@ -3,13 +3,10 @@
  * to every holder, so the small parts that one turn has for one process travel in one request, a bundle.
  *
  * A bundle is only a way to send. Each kind numbers, repeats and orders its own parts (`kind-channel.ts`), and
- * no request waits for another, so a kind that has stopped holds up no other. A holder of 2.0.0 does not
- * subscribe to bundles, and gets each part on the topic of its kind.
+ * no request waits for another, so a kind that has stopped holds up no other.
  */
 import type { Clock } from '../../cluster/object-hooks.ts'
-import { RequestFailed } from '../../errors/links.ts'
 import type { Message, Reply, ReplyStream, Subscriber, Subscription } from '../../links/types.ts'
-import { BoundedSet } from '../../util/bounded-map.ts'
 import { BUNDLES_TOPIC, type BundledMessage, parseBundle } from '../protocol.ts'
 import { idOf, processOf } from './view.ts'
 
@@ -17,8 +14,6 @@ import { idOf, processOf } from './view.ts'
 const MAX_BUNDLED_BYTES = 2 ** 14
 /** A bundle is read in one turn of the event loop. Further messages begin the next one. */
 const MAX_MESSAGES_PER_BUNDLE = 64
-/** The oldest is forgotten, and gets one more bundle that fails. */
-const MAX_HOLDERS_WITHOUT_BUNDLES = 4_096
 
 /** A control message, or a piece of a large one. */
 export interface Part {
@@ -61,7 +56,6 @@ export class Channel {
   readonly #handlers = new Map<string, PartHandler>()
   /** By receiver. A kind sends one part at a time, which bounds each list. */
   readonly #waiting = new Map<string, Waiting[]>()
-  readonly #withoutBundles = new BoundedSet<string>(MAX_HOLDERS_WITHOUT_BUNDLES)
 
   constructor(hooks: ChannelHooks, self: string) {
     this.self = self
@@ -86,7 +80,7 @@ export class Channel {
   /** Makes one attempt. Resolves with whether the part was taken, and rejects if that is unknown. */
   send(to: string, topic: string, part: Part): Promise<boolean> {
     const isSmall = part.count === 1 && part.bytes.length <= MAX_BUNDLED_BYTES
-    if (!isSmall || this.#withoutBundles.has(to)) return this.#sendAlone(to, topic, part)
+    if (!isSmall) return this.#sendAlone(to, topic, part)
     if (this.#waiting.size === 0) this.#hooks.clock.defer(() => this.#flush())
     const list = this.#waiting.get(to) ?? []
     this.#waiting.set(to, list)
@@ -95,7 +89,8 @@ export class Channel {
 
   #flush(): void {
     for (const [to, list] of this.#waiting) {
-      if (list.length === 1) this.#sendEach(to, list)
+      const [{ topic, part, resolve, reject }] = list
+      if (list.length === 1) this.#sendAlone(to, topic, part).then(resolve, reject)
       else while (list.length > 0) void this.#sendBundle(to, list.splice(0, MAX_MESSAGES_PER_BUNDLE))
     }
     this.#waiting.clear()
@@ -112,16 +107,8 @@ export class Channel {
         else reject(new Error('the receiver no longer holds the kind'))
       }
     } catch (error) {
-      if (error instanceof RequestFailed && error.reason === 'no-subscriber') {
-        this.#withoutBundles.add(to)
-        this.#sendEach(to, list)
-      } else for (const { reject } of list) reject(error)
+      for (const { reject } of list) reject(error)
     }
-  }
-
-  #sendEach(to: string, list: readonly Waiting[]): void {
-    for (const { topic, part, resolve, reject } of list)
-      this.#sendAlone(to, topic, part).then(resolve, reject)
   }
 
   async #sendAlone(to: string, topic: string, { number, index, count, bytes }: Part): Promise<boolean> {

@@ -101,9 +101,9 @@ export class View {
    * Whether the asker has this view, apart from third processes that are silent for one of the two `parties`.
    * A process cannot learn the subscriptions of a silent one, so it may list that one differently.
    */
-  matches({ view, holders, ready, silent = [] }: Question, parties: readonly string[]): boolean {
+  matches({ view, holders, ready, silent }: Question, parties: readonly string[]): boolean {
     if (view === this.digest) return true
-    if (holders === undefined || ready === undefined || silent.length + this.silent.length === 0) return false
+    if (silent.length + this.silent.length === 0) return false
     const own = [...this.holders.keys()]
     const counts = (id: string): boolean =>
       parties.includes(id) || !(isSilentIn(holders, silent, id) || isSilentIn(own, this.silent, id))

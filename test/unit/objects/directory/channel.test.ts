@@ -113,19 +113,6 @@ for (const stopped of ['x', 'y'])
     assert.equal(network.received.length, 2)
   })
 
-test('sends single messages to a holder without bundles after one attempt, and still bundles to others', async () => {
-  const network = new Network()
-  const kinds = [network.hold(A, 'x'), network.hold(A, 'y')]
-  for (const id of [B, C]) for (const topic of ['x', 'y']) network.hold(id, topic)
-  network.handlers.delete(`${B} ${BUNDLES_TOPIC}`)
-  const outcomes = await Promise.all(kinds.flatMap(({ send }) => [B, C].map((to) => send(to, ['1'], ['2']))))
-  assert.deepEqual(new Set(outcomes), new Set(['taken']))
-  const topicsAt = (id: string) =>
-    network.requests.filter((line) => line.startsWith(id)).map((line) => line.slice(id.length + 1))
-  assert.deepEqual(topicsAt(B), [BUNDLES_TOPIC, 'x', 'y', 'x', 'y'])
-  assert.deepEqual(topicsAt(C), [BUNDLES_TOPIC, BUNDLES_TOPIC])
-})
-
 test('takes nothing of a bundle that is malformed, or is for a former process', () => {
   const network = new Network()
   network.hold(B, 'x')
