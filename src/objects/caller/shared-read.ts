@@ -3,7 +3,7 @@ import type { Clock } from '../../cluster/object-hooks.ts'
 import { RequestFailed } from '../../errors/links.ts'
 import type { Reply, ReplyStream } from '../../links/types.ts'
 import { backoffDelay, withJitter } from '../../util/backoff.ts'
-import { STALE_CODE } from '../errors.ts'
+import { NEWER_CODE, STALE_CODE } from '../errors.ts'
 import { WATCH_REFRESH_MS } from '../protocol.ts'
 import { ownErrorOf, textOf } from './stubs.ts'
 import type { WatchLoop } from './watch-loop.ts'
@@ -106,7 +106,8 @@ export class SharedRead {
     const isOfCall = error instanceof RequestFailed
     // A first result fails like a call, except that a read is safe to repeat.
     const isRepeatable = isOfCall && (error.reason === 'broken' || error.cause?.code === STALE_CODE)
-    if (!isOfCall) for (const loop of this.#loops) loop.fail(error)
+    // Only a deploy mends a state that is newer than its holder.
+    if (!isOfCall || error.cause?.code === NEWER_CODE) for (const loop of this.#loops) loop.fail(error)
     if (!isRepeatable) for (const loop of admitted) loop.fail(error)
     this.#wait(
       'pausing',

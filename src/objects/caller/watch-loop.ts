@@ -1,7 +1,7 @@
 /** One loop over a watch. It holds only the latest result, so a slow loop skips results and costs nothing. */
 import { DONE, type Source } from '../../util/async-iterable.ts'
 import { type Deferred, deferred } from '../../util/deferred.ts'
-import { decode } from '../values/encoding.ts'
+import { decode } from '../values/decoding.ts'
 
 export class WatchLoop implements Source {
   readonly #join: (watcher: WatchLoop) => () => void

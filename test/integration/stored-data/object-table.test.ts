@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { postgres } from 'folkmoot/postgres'
 import pg from 'pg'
-import { decodeStored } from '../../../src/objects/values/encoding.ts'
+import { decode } from '../../../src/objects/values/decoding.ts'
 import { checkout } from '../../support/checkout.ts'
 import { change, dueKeys, statesOf, store } from '../../support/objects/storage-contract.ts'
 import { PostgresServer, sql, WITHOUT_POSTGRES } from '../../support/servers/postgres-server.ts'
@@ -45,7 +45,7 @@ test('opens and changes each row of a stored table of objects', { skip: WITHOUT_
     for (const [kind, key, state, alarm] of ROWS) {
       const [row] = await storage.read(kind, [key], true)
       assert.ok(row !== undefined && !(row instanceof Error))
-      const stored = typeof row.state === 'string' ? decodeStored(row.state) : row.state
+      const stored = typeof row.state === 'string' ? decode(row.state) : row.state
       assert.deepEqual([stored, row.alarm], [state, alarm])
       if (state === GAME) assert.equal(Object(stored).current, Object(stored).players[0])
       await store(storage, kind, change(key, row.version, '"changed"'))

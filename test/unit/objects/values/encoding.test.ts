@@ -2,12 +2,20 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { runInNewContext } from 'node:vm'
 import fc from 'fast-check'
-import { decode, decodeStored, encode } from '../../../../src/objects/values/encoding.ts'
+import SuperJSON from 'superjson'
+import { decode, restore } from '../../../../src/objects/values/decoding.ts'
+import { encode, KEPT_RULES, STATE_RULES } from '../../../../src/objects/values/encoding.ts'
+import { parseState } from '../../../../src/objects/values/notes.ts'
 import { TYPES_MARK } from '../../../../src/util/types-mark.ts'
 import { SEED } from '../../../support/scale.ts'
 
 const RUNS = { seed: SEED, numRuns: 500 }
 const roundTrip = (value: unknown) => decode(encode('state', value))
+function decodeStored(text: string): unknown {
+  if (text === '') return undefined
+  const { json, annotations } = parseState(text)
+  return restore(json, annotations, true)
+}
 const refuses = (value: unknown, message: RegExp) =>
   assert.throws(() => encode('state', value), { code: 'ERR_INVALID_ARGUMENT', message })
 
@@ -103,6 +111,82 @@ test('keeps each value with its types, its order and its shared objects', () => 
   fc.assert(property, RUNS)
 })
 
+test('writes what superjson reads, and reads what it writes', () => {
+  const oracle = new SuperJSON()
+  const serialize = (bytes: Uint8Array) => Buffer.from(bytes).toString('base64')
+  oracle.registerCustom<Buffer, string>(
+    { isApplicable: Buffer.isBuffer, serialize, deserialize: (text) => Buffer.from(text, 'base64') },
+    'Buffer',
+  )
+  oracle.registerCustom<Uint8Array, string>(
+    {
+      isApplicable: (value) => value instanceof Uint8Array,
+      serialize,
+      deserialize: (text) => new Uint8Array(Buffer.from(text, 'base64')),
+    },
+    'bytes',
+  )
+  const property = fc.property(values, (value) => {
+    const [json, types = '{"v":1}'] = encode('state', value).split(TYPES_MARK)
+    const theirs = oracle.serialize(value)
+    assert.equal(json, JSON.stringify(theirs.json))
+    assert.deepEqual(JSON.parse(types).values, theirs.meta?.values)
+    // superjson's own list of shared objects loses some, so the stored format has never had that one.
+    const meta = { values: JSON.parse(types).values, v: 1 }
+    assert.deepEqual(
+      oracle.deserialize({ json: JSON.parse(json), meta }),
+      decode(JSON.stringify(theirs.json) + TYPES_MARK + JSON.stringify(meta)),
+    )
+  })
+  fc.assert(property, RUNS)
+})
+
+test('treats constructor, prototype and __proto__ as ordinary names', () => {
+  for (const name of ['constructor', 'prototype', '__proto__']) {
+    const shared = Object.fromEntries([[name, new Date(1)]])
+    const value = Object.fromEntries([
+      [name, shared],
+      ['same', shared],
+      ['tags', new Set([1])],
+    ])
+    for (const read of [decode, decodeStored]) {
+      const copy = Object(read(encode('state', value)))
+      assert.deepEqual(copy, value)
+      assert.equal(copy.same, copy[name])
+    }
+  }
+})
+
+test('keeps the missing prototype of an object in a state, and gives one to that in a message', () => {
+  const words = () => Object.assign(Object.create(null), { 말: 1, at: new Date(1) })
+  const state = { 'a.b': words(), byRoom: new Map([['방', words()]]), plain: {} }
+  for (const read of [decode, decodeStored]) {
+    assert.deepEqual(read(encode('state', state, STATE_RULES)), state)
+    assert.deepEqual(read(encode('state', Object.create(null), STATE_RULES)), Object.create(null))
+  }
+  assert.equal(encode('result', Object.assign(Object.create(null), { a: 1 })), '{"a":1}')
+})
+
+test('takes an instance in the result of keep as its toJSON() or its properties, whose types stay', () => {
+  class Session {
+    until = new Date(1)
+    link = new URL('https://example.com/')
+    rights = new (class Rights extends Array {})()
+    since = new (class Day extends Date {})(2)
+  }
+  const kept = { until: new Date(1), link: 'https://example.com/', rights: [], since: new Date(2) }
+  assert.deepEqual(decode(encode('state', [new Session(), Buffer.of(1)], KEPT_RULES)), [kept, Buffer.of(1)])
+  for (const hidden of [
+    new Error(),
+    Promise.resolve(),
+    new (class Cache extends Map {})(),
+    new Float32Array(),
+  ])
+    assert.throws(() => encode('state', { hidden }, KEPT_RULES), {
+      message: /^state\.hidden is an instance of/,
+    })
+})
+
 test('writes JSON as JSON.stringify does', () => {
   const property = fc.property(fc.json(), (json) => {
     const value = JSON.parse(json)
@@ -161,7 +245,6 @@ test('refuses what would change, with its path', () => {
   refuses(new Map([['k', Symbol()]]), /^state\[0\]\[1\] is a symbol/)
   refuses({ at: new Date(Number.NaN) }, /^state\.at is an invalid Date/)
   refuses(new Array(2), /^state\[0\] is a hole/)
-  refuses({ constructor: 1, at: new Date() }, /^state\.constructor is a reserved name/)
   for (const Base of [Object, Array, Map, Set, Date, Uint8Array] as (new () => object)[])
     refuses({ x: new (class Own extends Base {})() }, /^state\.x is an instance of Own/)
   for (const value of [/a/, new Error(), new URL('a:b'), new Float32Array(), Promise.resolve(), Object(1)])
