@@ -6,6 +6,7 @@
 import { LinkPayload } from '../../links/frames/link-payload.ts'
 import { encodeSendable, jsonOf } from '../../mail/sendable.ts'
 import { isOnlyIterable } from '../../util/async-iterable.ts'
+import { asOwnError } from '../errors.ts'
 
 /** What a gate waits for. The methods return nothing if there is nothing to wait for. */
 export interface Confirmations {
@@ -41,8 +42,9 @@ export class OutputGate {
   }
 
   /** An error also tells of the state. */
-  passError(error: unknown): Promise<never> {
+  passError(thrown: unknown): Promise<never> {
     this.assertOpen()
+    const error = asOwnError(thrown)
     detachData(error)
     const confirmed = this.#state?.confirm()
     if (confirmed === undefined) throw error

@@ -15,7 +15,7 @@ import type { Reports } from '../reports.ts'
 import type { WatchOptions } from '../types.ts'
 import type { Caller } from './caller.ts'
 import { SharedRead } from './shared-read.ts'
-import { encodeCall, stubOf } from './stubs.ts'
+import { encodeCall, stubOf, withMethod } from './stubs.ts'
 import { WatchLoop } from './watch-loop.ts'
 
 /** For one kind in one process. A further loop fails with `full`. */
@@ -107,7 +107,9 @@ export class Watches {
     const details = { method: `${name}/${method}`, isBackground: true }
     return new SharedRead(clock, (signal) => {
       reports.count('watch-reads')
-      return inContext(() => caller.call(topics.watches, key, call, { signal }, details))
+      return inContext(() => caller.call(topics.watches, key, call, { signal }, details)).catch((failure) => {
+        throw withMethod(failure, details.method)
+      })
     })
   }
 
