@@ -13,6 +13,8 @@ export const IS_GUARD_LISTENER = Symbol.for('folkmoot.isGuardListener')
 
 /** Ends the process as the signal does without a listener. */
 export function killWith(signal: NodeJS.Signals): void {
+  for (const listener of process.listeners(signal))
+    if (IS_GUARD_LISTENER in listener) process.off(signal, listener)
   // Windows cannot raise SIGBREAK or SIGHUP.
   process.kill(process.pid, process.platform === 'win32' ? 'SIGKILL' : signal)
   // Process 1 of a container ignores signals that it does not handle.

@@ -17,6 +17,7 @@ type Fact =
   | 'paused'
   | 'unlisted'
   | 'nobody ready'
+  | 'yielding'
   | 'ending'
   | 'missing holder'
   | 'timed out'
@@ -41,6 +42,7 @@ function situationOf(stage: keyof typeof STAGE, facts: readonly Fact[]) {
     idleTimeout: 10,
     stage: STAGE[stage],
     hurriedAt: 0,
+    isYielding: has('yielding'),
     isEnding: has('ending'),
     tick: 0,
     agreement,
@@ -76,6 +78,9 @@ const OPEN: [keyof typeof STAGE, Fact[], step: string, aborts: boolean][] = [
   ['serving', ['decided', 'waiting'], 'moving', false],
   ['serving', ['decided', 'fenced'], 'refuse', false],
   ['serving', ['decided', 'unsendable'], 'serve', false],
+  ['serving', ['yielding', 'decided', 'pinned'], 'serve', true],
+  ['serving', ['yielding', 'own', 'decided', 'nobody ready', 'pinned'], 'serve', false],
+  ['serving', ['decided', 'pinned'], 'serve', false],
   ['moving', [], 'serve', false],
   ['moving', ['decided', 'pinned'], 'serve', true],
   ['moving', ['decided', 'running'], 'serve', true],
