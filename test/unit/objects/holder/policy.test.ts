@@ -27,6 +27,8 @@ type Fact =
   | 'unsendable'
   | 'near alarm'
   | 'due alarm'
+  | 'stored'
+  | 'unchanged'
 
 function situationOf(stage: keyof typeof STAGE, facts: readonly Fact[]) {
   const has = (fact: Fact) => facts.includes(fact)
@@ -40,6 +42,7 @@ function situationOf(stage: keyof typeof STAGE, facts: readonly Fact[]) {
   const policy: Policy = {
     self: 'a',
     idleTimeout: 10,
+    isStored: has('stored'),
     stage: STAGE[stage],
     hurriedAt: 0,
     isYielding: has('yielding'),
@@ -53,6 +56,7 @@ function situationOf(stage: keyof typeof STAGE, facts: readonly Fact[]) {
     owner: has('own') ? 'a' : 'b',
     isFenced: has('fenced'),
     alarm: 1,
+    history: { calls: has('unchanged') ? 0 : 1, usedAt: has('timed out') ? 0 : 1 },
     listedAt: has('timed out') ? 0 : 1,
   }
   const calls = { running: Number(has('running')), pins: Number(has('pinned')), hasWaiting: has('waiting') }
@@ -108,6 +112,10 @@ for (const [stage, facts, ...expected] of OPEN)
 const CLOSED: [keyof typeof STAGE, Fact[], tombstone: string, kept: string, reopening: string][] = [
   ['serving', ['own', 'decided'], 'forget', 'stay', 'open'],
   ['serving', ['own', 'decided', 'missing holder'], 'stay', 'stay', 'open'],
+  ['serving', ['own', 'decided', 'missing holder', 'unchanged'], 'forget', 'stay', 'open'],
+  ['serving', ['own', 'decided', 'missing holder', 'timed out'], 'stay', 'stay', 'open'],
+  ['serving', ['own', 'decided', 'missing holder', 'stored'], 'stay', 'stay', 'open'],
+  ['serving', ['own', 'decided', 'missing holder', 'stored', 'timed out'], 'forget', 'stay', 'open'],
   ['serving', ['own'], 'stay', 'stay', 'open'],
   ['serving', ['own', 'decided', 'fenced', 'due alarm'], 'stay', 'stay', 'stay'],
   ['serving', [], 'stay', 'stay', 'stay'],
@@ -131,7 +139,7 @@ for (const [stage, facts, ...expected] of CLOSED)
       { name: 'kept', state, reopens: 'yes' },
     ]
     assert.deepEqual(
-      contents.map((content) => nextForClosed(slot, content, facts.includes('due alarm'), policy)),
+      contents.map((content) => nextForClosed(slot, content, facts.includes('due alarm'), policy, 10)),
       expected,
     )
   })
