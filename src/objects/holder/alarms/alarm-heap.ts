@@ -13,6 +13,12 @@ export class AlarmHeap<Item extends HeapItem> {
     return this.#items[0]
   }
 
+  /** The items whose alarms are earlier than this time, in any order. */
+  before(time: number): Item[] {
+    const { earliest } = this
+    return earliest && timeOf(earliest) < time ? this.#items.filter((item) => timeOf(item) < time) : []
+  }
+
   /** Adds an item, or moves it after its `alarm` has changed. */
   place(item: Item): void {
     this.#settle(item, item.heapIndex < 0 ? this.#items.length : item.heapIndex)

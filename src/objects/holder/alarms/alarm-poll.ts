@@ -20,8 +20,8 @@ const MAX_BACKLOG_GROUP = 100
 export interface PolledKind {
   /** Whether it could open a key now. */
   readonly isAwake: boolean
-  /** Never rejects. Resolves when the key has opened, and with `untilRun` when its alarm has run. */
-  onNear(key: string, untilRun: boolean): Promise<void> | undefined
+  /** Never rejects. Resolves when the key has opened, and with `untilBegun` when the due alarms of its kind have begun. */
+  onNear(key: string, untilBegun: boolean): Promise<void> | undefined
 }
 
 export class AlarmPoll {
@@ -85,8 +85,8 @@ export class AlarmPoll {
   }
 
   /** An `open` or an alarm that hangs delays the next keys by at most one poll. */
-  #wake(keys: readonly DueKey[], untilRun: boolean): Promise<void> | undefined {
-    const pending = keys.flatMap(({ kind, key }) => this.#kinds.get(kind)?.onNear(key, untilRun) ?? [])
+  #wake(keys: readonly DueKey[], untilBegun: boolean): Promise<void> | undefined {
+    const pending = keys.flatMap(({ kind, key }) => this.#kinds.get(kind)?.onNear(key, untilBegun) ?? [])
     if (pending.length === 0) return undefined
     return new Promise((resolve) => {
       const cancel = this.#clock.idleTimer(POLL_MS, resolve)

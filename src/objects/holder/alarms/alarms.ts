@@ -9,6 +9,7 @@ import type { Clock } from '../../../cluster/object-hooks.ts'
 import type { RunInContext } from '../../../util/async-context.ts'
 import { backoffDelay, withJitter } from '../../../util/backoff.ts'
 import { BoundedMap } from '../../../util/bounded-map.ts'
+import { type Deferred, deferred } from '../../../util/deferred.ts'
 import { messageOf } from '../../../util/error-text.ts'
 import type { Activation, ObjectSlot } from '../../activation/activation.ts'
 import type { TrackedState } from '../../activation/tracked-state.ts'
@@ -16,6 +17,7 @@ import type { Reports } from '../../reports.ts'
 import type { Settings } from '../../settings.ts'
 import { AlarmContext } from '../received-calls.ts'
 import { AlarmHeap } from './alarm-heap.ts'
+import { AlarmWindow } from './alarm-window.ts'
 
 /** An alarm counts as late after this time. */
 export const LATE_MS = 5_000
@@ -36,6 +38,7 @@ export interface AlarmsContext {
   readonly self: string
   /** Takes the step that is due for a slot. */
   step(slot: ObjectSlot): void
+  alarmOf(key: string): number | undefined
 }
 
 interface Failure {
@@ -49,8 +52,11 @@ export class Alarms {
   readonly failures = new BoundedMap<string, Failure>(MAX_FAILING_KEYS)
   readonly #context: AlarmsContext
   readonly #heap = new AlarmHeap<ObjectSlot>()
-  readonly #due = new Set<ObjectSlot>()
-  readonly #ringing = new Map<ObjectSlot, Promise<void>>()
+  readonly #window = new AlarmWindow()
+  /** With their numbers in the window. Those that wait for a place in it stay in the heap. */
+  readonly #due = new Map<ObjectSlot, number>()
+  readonly #ringing = new Set<ObjectSlot>()
+  #caughtUp: Deferred<void> | undefined
   #timer: { readonly time: number; readonly cancel: () => void } | undefined
   #isStopped = false
 
@@ -58,10 +64,17 @@ export class Alarms {
     this.#context = context
   }
 
+  /** The time of the next alarm that has yet to begin. */
+  get nextTime(): number {
+    return this.#heap.earliest?.alarm ?? Number.POSITIVE_INFINITY
+  }
+
   /** The keys whose alarms are late, or have failed and wait for their retry. */
   overdue(): string[] {
     const lateAt = Date.now() - LATE_MS
-    const late = [...this.#due].filter(({ alarm = lateAt }) => alarm < lateAt).map(({ key }) => key)
+    const late = [...this.#due.keys(), ...this.#heap.before(lateAt)]
+      .filter(({ alarm = lateAt }) => alarm < lateAt)
+      .map(({ key }) => key)
     return [...new Set([...this.failures.keys(), ...late])]
   }
 
@@ -69,9 +82,10 @@ export class Alarms {
   set(slot: ObjectSlot, time: number | undefined): void {
     if (time === slot.alarm) return
     slot.alarm = time
+    this.#window.end(this.#due.get(slot) ?? 0)
     this.#due.delete(slot)
-    if (time === undefined || this.#context.settings.alarm === undefined) return this.#heap.remove(slot)
-    this.#heap.place(slot)
+    if (time === undefined || this.#context.settings.alarm === undefined) this.#heap.remove(slot)
+    else this.#heap.place(slot)
     this.#arm()
   }
 
@@ -81,18 +95,16 @@ export class Alarms {
 
   /** The alarm takes its turn among the calls. */
   ring(activation: Activation): void {
-    const { slot } = activation
+    this.#ringing.add(activation.slot)
     // The call begins after an `await`, so that it runs neither inside a step nor in the context of another call.
-    this.#ringing.set(
-      slot,
-      this.#context.inContext(() => this.#ring(activation)),
-    )
+    void this.#context.inContext(() => this.#ring(activation))
   }
 
-  /** Resolves when the alarm of a slot has run, if it is due. */
-  ringNow(slot: ObjectSlot): Promise<void> | undefined {
-    if (slot.heapIndex >= 0 && Number(slot.alarm) <= Date.now()) this.#onDue(slot)
-    return this.#ringing.get(slot)
+  /** Resolves when all alarms that are due have begun. */
+  whenCaughtUp(): Promise<void> | undefined {
+    if (this.nextTime > Date.now()) return undefined
+    this.#caughtUp ??= deferred()
+    return this.#caughtUp.promise
   }
 
   /** Whether an earlier failure still delays this key. */
@@ -115,11 +127,13 @@ export class Alarms {
   }
 
   tick(): void {
-    // Such an alarm has moved to another process, or a call has ended its reason.
-    const endedAt = Date.now() - LATE_MS
-    const ringing = new Set(Array.from(this.failures.size > 0 ? this.#ringing.keys() : [], ({ key }) => key))
-    for (const [key, { retryAt }] of this.failures)
-      if (retryAt < endedAt && !ringing.has(key)) this.failures.delete(key)
+    const now = Date.now()
+    for (const [key, { retryAt }] of this.failures) {
+      const isDue = (this.#context.alarmOf(key) ?? Number.POSITIVE_INFINITY) <= now
+      // Such an alarm has moved to another process, or a call has ended its reason.
+      if (retryAt < now - LATE_MS && !isDue) this.failures.delete(key)
+    }
+    this.#window.tick()
     this.#fire()
   }
 
@@ -133,7 +147,7 @@ export class Alarms {
     if (time === undefined || this.#isStopped || time >= (this.#timer?.time ?? Number.POSITIVE_INFINITY))
       return
     const delay = time - Date.now()
-    if (delay > MAX_TIMER_MS) return
+    if (delay > MAX_TIMER_MS || !this.#window.hasRoom) return
     this.#timer?.cancel()
     this.#timer = { time, cancel: this.#context.clock.idleTimer(Math.max(0, delay), () => this.#fire()) }
   }
@@ -142,18 +156,17 @@ export class Alarms {
     const now = Date.now()
     this.#timer?.cancel()
     this.#timer = undefined
-    for (let count = 0; count < MAX_ALARMS_PER_TURN; count++) {
+    for (let count = 0; count < MAX_ALARMS_PER_TURN && this.#window.hasRoom; count++) {
       const slot = this.#heap.earliest
       if (slot === undefined || Number(slot.alarm) > now) break
-      this.#onDue(slot)
+      this.#heap.remove(slot)
+      this.#due.set(slot, this.#window.begin())
+      this.#context.step(slot)
     }
     this.#arm()
-  }
-
-  #onDue(slot: ObjectSlot): void {
-    this.#heap.remove(slot)
-    this.#due.add(slot)
-    this.#context.step(slot)
+    if (this.nextTime <= now) return
+    this.#caughtUp?.resolve()
+    this.#caughtUp = undefined
   }
 
   async #ring(activation: Activation): Promise<void> {

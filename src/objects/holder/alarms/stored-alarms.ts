@@ -28,12 +28,12 @@ export class StoredAlarms implements PolledKind {
     return agreement.isListed && batches.outage === undefined
   }
 
-  onNear(key: string, untilRun: boolean): Promise<void> | undefined {
+  onNear(key: string, untilBegun: boolean): Promise<void> | undefined {
     const { slots, agreement, alarms } = this.#context
     const slot = slots.get(key)
     if (slot?.activation === undefined)
       return agreement.owns(hashOf(key)) && !alarms.isDelayed(key, Date.now())
-        ? this.#open(key, untilRun)
+        ? this.#open(key, untilBegun)
         : undefined
     // The copy knows of no such alarm, so it may be stale. Then it resets, and the next poll opens the key.
     if (slot.activation.isServing && (slot.alarm ?? Number.POSITIVE_INFINITY) > Date.now() + NEAR_MS)
@@ -41,13 +41,13 @@ export class StoredAlarms implements PolledKind {
     return undefined
   }
 
-  async #open(key: string, untilRun: boolean): Promise<void> {
+  async #open(key: string, untilBegun: boolean): Promise<void> {
     const { admission, alarms, batches } = this.#context
     const activation = await admission.wake(key)
     if (activation === undefined) return
     // Otherwise a key whose `open` throws would be loaded at each poll.
     if (!activation.changes.isTracked && batches.outage === undefined)
       alarms.onFailed(key, 'its object does not open')
-    else if (untilRun) await alarms.ringNow(activation.slot)
+    else if (untilBegun) await alarms.whenCaughtUp()
   }
 }

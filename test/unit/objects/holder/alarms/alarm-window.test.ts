@@ -1,0 +1,46 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { AlarmWindow } from '../../../../../src/objects/holder/alarms/alarm-window.ts'
+
+/** Begins all alarms that have room, and returns their numbers. */
+function fill(window: AlarmWindow): number[] {
+  const numbers: number[] = []
+  while (window.hasRoom) numbers.push(window.begin())
+  return numbers
+}
+
+test('begins 128 alarms, and two more for each that ends in this second', () => {
+  const window = new AlarmWindow()
+  const first = fill(window)
+  window.end(first[0])
+  assert.deepEqual([first.length, fill(window).length], [128, 2])
+})
+
+test('gives no place to an alarm that was overtaken, nor when that ends', () => {
+  const window = new AlarmWindow()
+  const first = fill(window)
+  window.end(first[9])
+  assert.equal(fill(window).length, 20)
+  window.end(first[0])
+  assert.equal(window.hasRoom, false)
+})
+
+test('keeps the pace of the last second, and then forgets it', () => {
+  const window = new AlarmWindow()
+  window.end(fill(window)[127])
+  window.tick()
+  const second = fill(window)
+  window.end(second[255])
+  window.tick()
+  window.tick()
+  assert.deepEqual([second.length, fill(window).length], [256, 128])
+})
+
+test('goes on after a whole second without progress', () => {
+  const window = new AlarmWindow()
+  fill(window)
+  window.tick()
+  assert.equal(window.hasRoom, false)
+  window.tick()
+  assert.equal(fill(window).length, 256)
+})
