@@ -57,6 +57,10 @@ export function unsendableOf(content: Closed | undefined): string | undefined {
   return content?.name === 'kept' && typeof content.state !== 'string' ? content.state.problem : undefined
 }
 
+export function keptBytesOf(content: Closed | undefined): number {
+  return content?.name === 'kept' && typeof content.state === 'string' ? content.state.length : 0
+}
+
 export class Slot<Live> {
   readonly key: string
   readonly hash: number
@@ -68,6 +72,8 @@ export class Slot<Live> {
   /** The time of its alarm, and its position in the heap of `Alarms`. Only that class writes them. */
   alarm: number | undefined
   heapIndex = -1
+  /** What its state counts toward the budget while its object serves. */
+  openBytes = 0
   /** Whether the table has queued a step for it. */
   isQueued = false
   list: SlotList<Live> | undefined

@@ -5,6 +5,7 @@ import { hashOf } from '../../directory/view.ts'
 import type { StorageBatches } from '../../storage/batches.ts'
 import type { CallAdmission } from '../admission.ts'
 import type { Slots } from '../slots.ts'
+import type { StateBudget } from '../state-budget.ts'
 import { NEAR_MS, type PolledKind } from './alarm-poll.ts'
 import type { Alarms } from './alarms.ts'
 
@@ -14,6 +15,7 @@ interface StoredAlarmsContext {
   readonly admission: CallAdmission
   readonly alarms: Alarms
   readonly batches: StorageBatches
+  readonly budget: StateBudget
 }
 
 export class StoredAlarms implements PolledKind {
@@ -29,8 +31,11 @@ export class StoredAlarms implements PolledKind {
   }
 
   onNear(key: string, untilBegun: boolean): Promise<void> | undefined {
-    const { slots, agreement, alarms } = this.#context
+    const { slots, agreement, alarms, budget } = this.#context
     const slot = slots.get(key)
+    // Objects with near alarms cannot close, so a later poll opens this key, when those have run.
+    if (slot === undefined && budget.hasTooManyOpen && alarms.nextTime <= Date.now() + NEAR_MS)
+      return undefined
     if (slot?.activation === undefined)
       return agreement.owns(hashOf(key)) && !alarms.isDelayed(key, Date.now())
         ? this.#open(key, untilBegun)
