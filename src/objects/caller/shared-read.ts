@@ -10,21 +10,28 @@ import type { WatchLoop } from './watch-loop.ts'
 
 const RETRY_MS = { min: 20, max: 2_000 } as const
 
+/** `last`: the result of the previous read. */
+type Read = (signal: AbortSignal, id: string, last: string | undefined) => Promise<Reply | ReplyStream>
+
+let readCount = 0
+
 export class SharedRead {
   readonly #clock: Clock
-  readonly #read: (signal: AbortSignal) => Promise<Reply | ReplyStream>
+  readonly #read: Read
   readonly #loops = new Set<WatchLoop>()
   /** They have had no result. Their first comes from a read that began after them, so it has their own writes. */
   readonly #newcomers = new Set<WatchLoop>()
   #controller = new AbortController()
   #result: string | undefined
+  /** That of the last read. A result of an earlier one could be older than what was shown. */
+  #readId = ''
   /** The member that owes the update. */
   #holder: string | undefined
   #state: 'waiting' | 'reading' | 'outdated' | 'pausing' | 'ended' = 'waiting'
   #failures = 0
   #cancelTimer: (() => void) | undefined
 
-  constructor(clock: Clock, read: (signal: AbortSignal) => Promise<Reply | ReplyStream>) {
+  constructor(clock: Clock, read: Read) {
     this.#clock = clock
     this.#read = read
   }
@@ -55,6 +62,18 @@ export class SharedRead {
     else if (this.#state === 'waiting') void this.#readOnce()
   }
 
+  /** The holder has repeated a read. Returns whether its further results are wanted. */
+  onPushed(readId: string, result: string): boolean {
+    if (readId !== this.#readId) return false
+    // The response to that read is still on its way, or was an error.
+    if (this.#state !== 'waiting') {
+      this.refresh()
+      return false
+    }
+    this.#show(result)
+    return true
+  }
+
   /** A process of this member will send no update. If it is silent, it will not respond to a read either. */
   onHolderLost(name: string, isSilent: boolean): void {
     const isReading = this.#state === 'reading' || this.#state === 'outdated'
@@ -69,8 +88,9 @@ export class SharedRead {
     const { signal } = this.#controller
     this.#cancelTimer?.()
     this.#state = 'reading'
+    this.#readId = String(++readCount)
     try {
-      this.#onResult(await this.#read(signal), admitted)
+      this.#onResult(await this.#read(signal, this.#readId, this.#result), admitted)
     } catch (failure) {
       if (!signal.aborted) return this.#onFailure(failure, admitted)
     }
@@ -88,10 +108,14 @@ export class SharedRead {
     this.#cancelTimer = this.#clock.idleTimer(milliseconds, () => void this.#readOnce())
   }
 
-  #onResult(reply: Reply | ReplyStream, admitted: readonly WatchLoop[]): void {
-    const result = textOf(reply)
+  #show(result: string): void {
     if (result !== this.#result) for (const loop of this.#loops) loop.show(result)
     this.#result = result
+  }
+
+  #onResult(reply: Reply | ReplyStream, admitted: readonly WatchLoop[]): void {
+    const result = textOf(reply)
+    this.#show(result)
     this.#holder = reply.from
     this.#failures = 0
     for (const loop of admitted) {

@@ -1,6 +1,7 @@
 /**
- * `watch()`: a method that is called again whenever its result may have changed. That is after an update of
- * its holder (`holder/watch-updates.ts`), after the loss of that holder, and at the latest after 30 s.
+ * `watch()`: a method that is called again whenever its result may have changed. Usually its holder does that
+ * (`holder/watch-updates.ts`). This process reads again when the holder asks for it, after the loss of that holder,
+ * and at the latest after 30 s.
  */
 import type { Cluster } from '../../cluster/cluster.ts'
 import { type ClusterInternals, INTERNALS } from '../../cluster/internals.ts'
@@ -10,7 +11,7 @@ import type { Message, Subscription } from '../../links/types.ts'
 import { assertKnownOptions } from '../../options/validation.ts'
 import { onAbort } from '../../util/abort-signals.ts'
 import type { View } from '../directory/view.ts'
-import type { Topics } from '../protocol.ts'
+import { isPushed, READ_HEADER, type Topics, type WatchUpdate } from '../protocol.ts'
 import type { Reports } from '../reports.ts'
 import type { WatchOptions } from '../types.ts'
 import type { Caller } from './caller.ts'
@@ -105,16 +106,28 @@ export class Watches {
     const { name, topics, caller, reports } = this.#context
     const { clock, inContext } = this.#internals.objectHooks
     const details = { method: `${name}/${method}`, isBackground: true }
-    return new SharedRead(clock, (signal) => {
+    return new SharedRead(clock, (signal, id, last = '') => {
+      const headers = isPushed(call, last) ? { [READ_HEADER]: id } : undefined
       reports.count('watch-reads')
-      return inContext(() => caller.call(topics.watches, key, call, { signal }, details)).catch((failure) => {
-        throw withMethod(failure, details.method)
-      })
+      return inContext(() => caller.call(topics.watches, key, call, { signal, headers }, details)).catch(
+        (failure) => {
+          throw withMethod(failure, details.method)
+        },
+      )
     })
   }
 
-  #onUpdate(update: Message): void {
-    for (const key of update.json<string[]>())
-      for (const read of this.#reads.get(key)?.values() ?? []) read.refresh()
+  #onUpdate(message: Message): string {
+    const unwanted: string[] = []
+    for (const update of message.json<WatchUpdate[]>()) {
+      if (typeof update === 'string') {
+        for (const read of this.#reads.get(update)?.values() ?? []) read.refresh()
+        continue
+      }
+      const [key, call, id, result] = update
+      this.#context.reports.count('watch-reads')
+      if (!this.#reads.get(key)?.get(call)?.onPushed(id, result)) unwanted.push(id)
+    }
+    return unwanted.join(',')
   }
 }
