@@ -1,6 +1,7 @@
 /** Auctions with live bids. Start it with `node run.mjs auction`, and set DATABASE_URL to store them. */
 import { readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
+import { unescape as decode } from 'node:querystring'
 import { json } from 'node:stream/consumers'
 import { pipeline } from 'node:stream/promises'
 import { Cluster, handleSignals, RequestFailed } from 'folkmoot'
@@ -8,7 +9,13 @@ import { objects } from 'folkmoot/objects'
 import { postgres } from 'folkmoot/postgres'
 
 /**
- * @typedef {{ bidder: string, amount: number }} Bid
+ * @typedef {object} Bid
+ * @property {string} bidder
+ * @property {number} amount
+ * @property {string} [bidderId] Two bidders can have one name. A real application takes both from its sign-in.
+ */
+
+/**
  * @typedef {object} Auction
  * @property {'new' | 'open' | 'ended'} status
  * @property {string} item
@@ -22,14 +29,15 @@ const MAX_AMOUNT = 1_000_000_000
 const MAX_DURATION_SECONDS = 7 * 24 * 60 * 60
 const MAX_TEXT_LENGTH = 60
 const MAX_BODY_BYTES = 1_000
-const ROUTE = /^\/auctions\/(?<id>[\w-]{1,100})(?<action>\/bids|\/events)?$/
+const MAX_ID_BYTES = 100
+const HEARTBEAT_INTERVAL_MS = 3_000
+const ROUTE = /^\/auctions\/(?<encodedId>[^/]+)(?<action>\/bids|\/events)?$/
 
 const { NAME, HOST, PORT, CLUSTER_PORT, SEEDS, DATABASE_URL } = process.env
 const page = readFileSync(new URL('auction.html', import.meta.url))
 
-// The package `pg` is needed only with a database.
+// The package `pg` is needed only with a database. Give your own queries another pool.
 const pool = DATABASE_URL ? new (await import('pg')).Pool({ connectionString: DATABASE_URL }) : undefined
-pool?.on('error', (error) => console.error(`${NAME}: ${error.message}`))
 
 const cluster = await Cluster.create({
   nodeName: NAME,
@@ -48,8 +56,11 @@ const refusal = (message, data = {}) => Object.assign(new Error(message), { code
 /** @param {Auction} auction */
 const isTimeUp = (auction) => Date.now() >= Number(auction.endsAt)
 
+/** @param {Bid} a @param {Bid} b */
+const isSameBid = (a, b) => a.bidderId !== undefined && a.bidderId === b.bidderId && a.amount === b.amount
+
 const auctions = objects(cluster, 'auctions', {
-  storage: pool && postgres(pool).storage,
+  storage: pool && postgres(pool, { schema: 'folkmoot' }).storage,
   initial: /** @type {Auction} */ ({ status: 'new', item: '', endsAt: undefined, bids: [] }),
   methods: {
     /** @param {string} item @param {Date} endsAt */
@@ -62,6 +73,8 @@ const auctions = objects(cluster, 'auctions', {
     },
     /** @param {Bid} bid */
     bid(auction, bid) {
+      // A bidder who has got no response sends the bid again.
+      if (auction.bids.some((known) => isSameBid(known, bid))) return auction
       // An alarm can be late, so the status alone does not decide.
       if (auction.status !== 'open' || isTimeUp(auction)) throw refusal('This auction is not open.')
       const minimum = (auction.bids[0]?.amount ?? 0) + 1
@@ -87,14 +100,19 @@ async function follow(id, response) {
   const closed = new AbortController()
   response.on('close', () => closed.abort())
   async function* events() {
-    yield 'retry: 500\n\n'
     // The countdown uses the time of the server, since the clock of a browser can be wrong.
     for await (const auction of auctions.watch(id, { signal: closed.signal }).read())
       yield `data: ${JSON.stringify({ ...auction, now: new Date() })}\n\n`
   }
   response.writeHead(200, { 'content-type': 'text/event-stream', 'x-accel-buffering': 'no' })
-  // After a failure, the connection closes, and the EventSource of the page reconnects.
-  await pipeline(events, response).catch(() => undefined)
+  const heartbeat = setInterval(() => {
+    if (!response.writableEnded && !response.writableNeedDrain) response.write('event: heartbeat\ndata:\n\n')
+  }, HEARTBEAT_INTERVAL_MS)
+  // After a failure, the connection closes, and the page reconnects.
+  await pipeline(events, response).catch((error) => {
+    if (error.code !== 'ERR_STREAM_PREMATURE_CLOSE') console.error(`${NAME}:`, error)
+  })
+  clearInterval(heartbeat)
 }
 
 /** @param {string} message */
@@ -121,9 +139,23 @@ function validInteger(value, name, max) {
   throw invalid(`The ${name} must be an integer from 1 to ${max}.`)
 }
 
+/**
+ * An ID does not begin with a dot, since a browser removes `.` and `..` from a path.
+ *
+ * @param {string} id
+ */
+const isValidId = (id) => /^(?!\.)[\p{L}\p{M}\p{N}_.-]+$/u.test(id) && Buffer.byteLength(id) <= MAX_ID_BYTES
+
 /** @param {import('node:http').ServerResponse} response @param {number} status @param {object} body */
 function send(response, status, body) {
   response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(body))
+}
+
+/** @param {import('node:http').ServerResponse} response @param {string | null} id */
+function sendPage(response, id) {
+  response.setHeader('content-type', 'text/html; charset=utf-8')
+  if (id === null || isValidId(id.normalize())) response.end(page)
+  else response.writeHead(404).end('This link names no auction.')
 }
 
 /**
@@ -131,11 +163,12 @@ function send(response, status, body) {
  * @param {import('node:http').ServerResponse} response
  */
 async function respond(request, response) {
-  const [path] = String(request.url).split('?')
-  if (path === '/') return response.writeHead(200, { 'content-type': 'text/html; charset=utf-8' }).end(page)
-  const { id, action = '/' } = ROUTE.exec(path)?.groups ?? {}
+  const [path, ...query] = String(request.url).split('?')
+  if (path === '/') return sendPage(response, new URLSearchParams(query.join('?')).get('id'))
+  const { encodedId = '', action = '/' } = ROUTE.exec(path)?.groups ?? {}
+  const id = decode(encodedId).normalize()
 
-  switch (id && `${request.method} ${action}`) {
+  switch (isValidId(id) && `${request.method} ${action}`) {
     case 'GET /':
       return send(response, 200, await auctions.get(id).read())
     case 'GET /events':
@@ -146,8 +179,10 @@ async function respond(request, response) {
       return send(response, 200, await auctions.get(id).start(validText(item, 'item'), endsAt))
     }
     case 'POST /bids': {
-      const { bidder, amount } = await readBody(request)
+      const { bidder, amount, bidderId } = await readBody(request)
+      /** @type {Bid} */
       const bid = { bidder: validText(bidder, 'bidder'), amount: validInteger(amount, 'amount', MAX_AMOUNT) }
+      if (bidderId !== undefined) bid.bidderId = validText(bidderId, 'bidderId')
       return send(response, 200, await auctions.get(id).bid(bid))
     }
     default:

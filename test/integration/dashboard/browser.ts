@@ -60,6 +60,14 @@ export async function open(t: TestContext, url: string, options: OpenOptions = {
   return page
 }
 
+/** Opens another tab in the window of a page, with the same cookies and the same connections. */
+export async function openTab(page: Page, url: string): Promise<Page> {
+  const tab = await page.context().newPage()
+  tab.setDefaultTimeout(PAGE_TIMEOUT_MS)
+  await tab.goto(url)
+  return tab
+}
+
 /** A browser without a screen shows all its tabs, so this imitates what a page sees of a switch of tabs. */
 export async function setHidden(page: Page, isHidden: boolean): Promise<void> {
   await page.evaluate(`

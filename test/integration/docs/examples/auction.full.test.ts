@@ -86,11 +86,19 @@ test('the auction in memory', { skip }, async (t) => {
     assert.deepEqual((await read(one, 'vase')).bids, [{ bidder: '민수', amount: 5 }])
   })
 
+  await t.test('takes a repeated bid once, but not that of a namesake', async () => {
+    const bid = (bidderId: string) => post(two, 'vase/bids', { bidder: '민수', bidderId, amount: 6 })
+    const statuses = [await bid('a'), await bid('a'), await bid('b')].map(([status]) => status)
+    assert.deepEqual(statuses, [200, 200, 409])
+    assert.equal((await read(one, 'vase')).bids.length, 2)
+  })
+
   await t.test('refuses bad input with 400 or 404', async () => {
     const before = await read(one, 'vase')
     const bodies = [
       ...[null, 'text', [], { bidder: 'Ada', amount: 9, padding: 'x'.repeat(1_000) }],
       ...['9', 9.5, -1, 1e10, null].map((amount) => ({ bidder: 'Ada', amount })),
+      { bidder: 'Ada', amount: 9, bidderId: 7 },
       ...['', ' ', 'a\0', '\ud800', '한'.repeat(61), 7].map((bidder) => ({ bidder, amount: 9 })),
     ]
     for (const body of bodies)
@@ -175,7 +183,7 @@ test('the auction with PostgreSQL', { skip: skip || WITHOUT_POSTGRES }, async (t
       await eventually('the deadline', () => Date.now() > endsAt)
       await Promise.all(instances.map((instance) => instance.start()))
       assert.equal((await post(one, 'called/bids', { bidder: 'Ada', amount: 1 }))[0], 409)
-      const ended = "SELECT key FROM folkmoot_objects WHERE state->>'status' = 'ended'"
+      const ended = "SELECT key FROM folkmoot.folkmoot_objects WHERE state->>'status' = 'ended'"
       await eventually('both have ended', async () => (await sql(database.url(), ended)).length === 2)
       await assertNoBidIsLost()
     },
@@ -231,10 +239,10 @@ test('the page of the auction', { skip: skip || withoutBrowser }, async (t) => {
 
   await t.test('shows each bid in both pages, and a refusal only in its own', async () => {
     await bid(desktop, '<b>민수</b>', 1_200)
-    await allShow('li:first-child', '<b>민수</b>1,200')
-    assert.equal(await phone.getByLabel('Your bid').inputValue(), '1201')
+    await shows(desktop, 'li:first-child', 'You1,200')
+    await shows(phone, 'li:first-child', '<b>민수</b>1,200')
     await bid(phone, longName, 7)
-    await shows(phone, '#problem', 'Bid at least 1201.')
+    await shows(phone, '#problem', 'Bid at least 1,201.')
     assert.equal(await desktop.locator('#problem').textContent(), '')
   })
 

@@ -73,7 +73,7 @@ test('a follower gets the latest messages while its room moves, and holds up no 
   await leaving.stop()
   await postAll('둘')
   const last = `data: ${JSON.stringify(['하나\n\n', '둘'])}\n\n`
-  await eventually('both messages', () => followers.every((text) => text().endsWith(last)))
+  await eventually('both messages', () => followers.every((text) => text().includes(last)))
   assertQuiet([staying, leaving])
 })
 

@@ -1,0 +1,187 @@
+/**
+ * The page of the auction on a small phone behind nginx: it shows what is true, and bids what the user has seen.
+ * With AUCTION_SCREENSHOTS, the tests write pictures into that directory.
+ */
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import type { Page } from 'playwright-core'
+import { eventually } from '../../../support/eventually.ts'
+import { startNginx, withoutNginx } from '../../../support/servers/nginx.ts'
+import { open, openTab, setHidden, withoutBrowser } from '../../dashboard/browser.ts'
+import { recordTexts } from '../../dashboard/served.ts'
+import { http, skip, startInstances } from './instances.ts'
+
+const PHONE = { viewport: { width: 320, height: 568 } }
+
+const shows = (page: Page, selector: string, hasText: string | RegExp) =>
+  page.locator(selector, { hasText }).waitFor()
+const buttonOf = (page: Page) => page.getByRole('button', { name: 'Bid' })
+
+async function fill(page: Page, bidder: string, amount: number): Promise<void> {
+  await page.getByLabel('Your name').fill(bidder)
+  await page.getByLabel('Your bid').fill(String(amount))
+}
+
+/** Unlike `click()`, it does not wait until the button is enabled. */
+async function tap(page: Page): Promise<void> {
+  const { x, y } = (await buttonOf(page).boundingBox()) ?? assert.fail()
+  await page.mouse.click(x + 10, y + 10)
+}
+
+async function takePicture(page: Page, name: string): Promise<void> {
+  const folder = process.env.AUCTION_SCREENSHOTS
+  if (folder !== undefined) await page.screenshot({ path: join(folder, `auction-${name}.png`) })
+}
+
+test('the page of the auction', { skip: skip || withoutBrowser || withoutNginx }, async (t) => {
+  const [instance] = await startInstances(t, 'auction', { count: 1, hasBystanders: false })
+  const url = await startNginx(t, instance.url)
+  const urlOf = (id: string) => `${url}/auctions/${encodeURIComponent(id)}`
+  const start = (id: string, seconds = 3_600) =>
+    http('POST', urlOf(id), JSON.stringify({ item: `청자 ${id}`, seconds }))
+  const outbid = (id: string, amount: number) =>
+    http('POST', `${urlOf(id)}/bids`, JSON.stringify({ bidder: 'Ada', amount }))
+  const amountsOf = async (id: string): Promise<number[]> =>
+    JSON.parse(await http('GET', urlOf(id))).bids.map(({ amount }: { amount: number }) => amount)
+  const page = await open(t, url, PHONE)
+  const sent: number[] = []
+  page.on('request', (request) => request.url().endsWith('/bids') && sent.push(request.postDataJSON().amount))
+  async function visit(id: string, highest?: number): Promise<void> {
+    await start(id)
+    if (highest !== undefined) await outbid(id, highest)
+    await page.goto(`${url}/?id=${id}`)
+    await page.getByLabel('Your name').fill('민수')
+    sent.length = 0
+  }
+
+  await t.test('stays live without bids, but not while its connection is silent', async () => {
+    await visit('silent', 5)
+    const texts = await recordTexts(page, '#connection')
+    // Four heartbeats take longer than the silence that the page tolerates.
+    await page.evaluate(`new Promise((resolve) => {
+      const events = new EventSource('/auctions/silent/events')
+      let count = 0
+      events.addEventListener('heartbeat', () => ++count === 4 && resolve(events.close()))
+    })`)
+    assert.deepEqual(await texts(), ['Live'])
+    const resume = await instance.pause()
+    await shows(page, '#connection', 'Reconnecting').finally(resume)
+    await outbid('silent', 6)
+    await shows(page, '#highest', '6')
+    await shows(page, '#connection', 'Live')
+  })
+
+  await t.test('bids the amount that the user has seen, although a higher bid has just arrived', async () => {
+    await visit('sniped', 110)
+    assert.equal(await page.getByLabel('Your bid').inputValue(), '111')
+    await outbid('sniped', 900_000)
+    await shows(page, '#highest', '900,000')
+    for (let taps = 0; taps < 2; taps++) {
+      await Promise.all([page.waitForResponse('**/bids'), buttonOf(page).click()])
+      await shows(page, '#problem', 'Bid at least 900,001.')
+    }
+    assert.deepEqual(sent, [111, 111])
+    assert.deepEqual(await amountsOf('sniped'), [900_000, 110])
+  })
+
+  await t.test('keeps a refusal true, until the user changes the amount', async () => {
+    await outbid('sniped', 950_000)
+    await shows(page, '#problem', 'Bid at least 950,001.')
+    await takePicture(page, 'refused')
+    await page.getByLabel('Your bid').fill('960000')
+    assert.equal(await page.locator('#problem').textContent(), '')
+  })
+
+  await t.test('bids once at a double tap, before and after the response', async () => {
+    await visit('tapped', 10)
+    const resume = await instance.pause()
+    await tap(page)
+    await tap(page).finally(resume)
+    await shows(page, '#standing', 'Your bid is the highest.')
+    await tap(page)
+    await page.getByLabel('Your bid').press('Enter')
+    await outbid('tapped', 20)
+    await shows(page, '#standing', 'You have been outbid.')
+    await fill(page, '민수', 21)
+    await buttonOf(page).click()
+    await shows(page, '#highest', '21')
+    assert.deepEqual(sent, [11, 21])
+    assert.deepEqual(await amountsOf('tapped'), [21, 20, 11, 10])
+    assert.equal(await page.locator('#problem').textContent(), '')
+  })
+
+  await t.test('bids in the auction of its link, and opens none for an invalid link', async () => {
+    await start('first')
+    for (const [query, id] of [
+      ['id=lamp&utm_source=x', 'lamp'],
+      ['utm_source=x&id=lamp.2', 'lamp.2'],
+      ['id=망원경', '망원경'],
+    ]) {
+      await start(id)
+      await page.goto(`${url}/?${query}`)
+      await fill(page, '민수', 7)
+      await buttonOf(page).click()
+      await shows(page, '#highest', '7')
+      assert.deepEqual(await amountsOf(id), [7], query)
+    }
+    assert.deepEqual(await amountsOf('first'), [])
+    for (const id of ['', '..', 'a/b']) assert.equal((await page.goto(`${url}/?id=${id}`))?.status(), 404, id)
+  })
+
+  await t.test('reports no failure for a bid whose response was lost', async () => {
+    await visit('lost')
+    await page.route('**/bids', (route) => route.abort(), { times: 1 })
+    await buttonOf(page).click()
+    await shows(page, '#problem', 'The server has not responded')
+    await page.route('**/bids', (route) => route.fetch().then(() => route.abort()), { times: 1 })
+    await Promise.all([page.waitForEvent('requestfailed'), buttonOf(page).click()])
+    await shows(page, '#standing', 'Your bid is the highest.')
+    assert.equal(await page.locator('#problem').textContent(), '')
+  })
+
+  await t.test('keeps the name at a reload, and the largest amount on one line', async () => {
+    await visit('large')
+    await page.reload()
+    assert.equal(await page.getByLabel('Your name').inputValue(), '민수')
+    await page.getByLabel('Your bid').fill('1000000000')
+    await buttonOf(page).click()
+    await shows(page, '#highest', '1,000,000,000')
+    await takePicture(page, 'largest')
+    const { height } = (await page.locator('#highest').boundingBox()) ?? assert.fail()
+    assert.ok(height < 45, `it is ${height} pixels high`)
+    assert.equal(await page.evaluate('document.documentElement.scrollWidth'), 320)
+  })
+
+  await t.test('sends a bid from the seventh tab', async () => {
+    await visit('tabs')
+    const tabs = [page]
+    while (tabs.length < 7) {
+      await setHidden(tabs[tabs.length - 1], true)
+      tabs.push(await openTab(page, page.url()))
+      await shows(tabs[tabs.length - 1], '#connection', 'Live')
+    }
+    await fill(tabs[6], '지우', 8)
+    await buttonOf(tabs[6]).click()
+    await shows(tabs[6], '#highest', '8')
+    await setHidden(page, false)
+    await shows(page, '#highest', '8')
+    for (const tab of tabs.slice(1)) await tab.close()
+  })
+
+  await t.test('tells only one of two namesakes that they have won', async (t) => {
+    await page.goto(`${url}/?id=brief`)
+    const other = await open(t, page.url(), PHONE)
+    await other.getByRole('button', { name: 'Start' }).waitFor()
+    await takePicture(other, 'start')
+    await start('brief', 25)
+    for (const [i, bidder] of [other, page].entries()) {
+      await fill(bidder, '민수', i + 1)
+      await buttonOf(bidder).click()
+      await eventually('the bid', async () => (await amountsOf('brief'))[0] === i + 1)
+    }
+    await shows(page, '#result:visible', 'You have won.')
+    await shows(other, '#result:visible', 'Sold to another bidder named 민수.')
+    await takePicture(other, 'sold')
+  })
+})
