@@ -53,11 +53,24 @@ const users = () =>
     return [...instances].map(([userId, instance]) => ({ user, userId, instance }))
   })
 
+const characters = new Intl.Segmenter()
+
 /**
+ * Shortens a text between two characters, since an emoji has several code units.
+ *
+ * @param {string} text
+ * @param {number} maxLength
+ */
+const shorten = (text, maxLength) => text.slice(0, characters.segment(text).containing(maxLength)?.index)
+
+/**
+ * A page shows any run of spaces as one, so names that look the same must become the same.
+ *
  * @param {unknown} value
  * @param {number} maxLength
  */
-const textOf = (value, maxLength) => (typeof value === 'string' ? value.trim().slice(0, maxLength) : '')
+const textOf = (value, maxLength) =>
+  typeof value === 'string' ? shorten(value.replace(/\s+/g, ' ').trim(), maxLength).trim().normalize() : ''
 
 let isUpdateScheduled = false
 online.on('change', async () => {
@@ -82,7 +95,7 @@ io.on('connection', (socket) => {
       id: randomUUID(),
       user,
       userId,
-      text: text.slice(0, MAX_LENGTH.text),
+      text: shorten(text, MAX_LENGTH.text),
       at: Date.now(),
     })
     if (typeof ack === 'function') ack()

@@ -171,3 +171,51 @@ test('tells people apart, and keeps a message until it is confirmed', {
     await eventually('an empty field', async () => (await field.inputValue()) === '')
   })
 })
+
+test('follows new messages on a phone, and cleans up names', { skip: skip || withoutBrowser }, async (t) => {
+  const room = await ChatRoom.start(t, 1)
+  const phone = await open(t, room.url, PHONE)
+  await phone.locator('#count', { hasText: '2' }).waitFor()
+  const nextFrames = () =>
+    phone.evaluate('new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(resolve)))')
+  let count = 0
+  /** Returns the number of pixels below the visible part of the log. */
+  async function receive(): Promise<number> {
+    const text = `${++count}번 ${'긴 메시지 '.repeat(15)}끝`
+    await room.clients[0].send(text)
+    await phone.getByText(text, { exact: true }).waitFor()
+    await nextFrames()
+    return phone.locator('#log').evaluate((log) => log.scrollHeight - log.scrollTop - log.clientHeight)
+  }
+  while (count < 15) await receive()
+
+  await t.test('after it was turned, or its keyboard has opened', async () => {
+    for (const [width, height] of [
+      [667, 375],
+      [375, 667],
+      [375, 380],
+    ]) {
+      await phone.setViewportSize({ width, height })
+      await nextFrames()
+      assert.ok((await receive()) <= 1, `${width}x${height}`)
+    }
+  })
+
+  await t.test('but not while the reader has scrolled up', async () => {
+    await phone.locator('#log').evaluate((log) => log.scrollTo(0, 0))
+    await nextFrames()
+    await phone.setViewportSize(PHONE.viewport)
+    assert.ok((await receive()) > 500)
+    await send(phone, 'own')
+    await phone.locator('.message.own').waitFor()
+    assert.ok((await receive()) <= 1)
+  })
+
+  await t.test('cuts no emoji in half, and takes names that look the same for one', async () => {
+    for (const name of [`${'x'.repeat(39)}😀`, '김 민수', '김   민수'])
+      await open(t, `${room.url}/?user=${encodeURIComponent(name)}`)
+    await phone.locator('#count', { hasText: '5' }).waitFor()
+    assert.ok((await textsOf(phone, '#online .name')).includes('x'.repeat(39)))
+    assert.equal((await textsOf(phone, '#online .tag')).filter((tag) => tag !== '').length, 2)
+  })
+})
