@@ -78,7 +78,7 @@ function waitFindings(queue: TopicJobs, now: number): JobFinding[] {
     return [{ cause: 'hung handlers', level, text }]
   }
   if (refusal !== undefined) return [{ cause: refusal.cause, level, text: `${symptoms}: ${refusal.text}` }]
-  const text = `${symptoms}. Unless this is a batch, add workers`
+  const text = `${symptoms}. Unless this is a batch or the handlers hang, add workers`
   return isLong ? [{ cause: 'all busy', level, text }] : []
 }
 

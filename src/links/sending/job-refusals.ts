@@ -39,7 +39,10 @@ export class JobRefusals {
     return this.#last === undefined && this.#withoutSubscriber === undefined
   }
 
-  add(explanation: Explanation, now: number): void {
+  add(explanation: Explanation, now: number, jobStartedAt = now): void {
+    // A job that has waited behind the backlog of an outage does not show that there are too few workers.
+    const isBehindOutage = this.#last?.explanation.cause === 'no worker' && this.#last.at >= jobStartedAt
+    if (isBehindOutage && explanation.cause === 'all busy') return
     this.#last = { explanation, at: now, hasEnded: false }
     this.#withoutSubscriber = undefined
   }

@@ -2,8 +2,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { objects } from 'folkmoot/objects'
+import { postgres } from 'folkmoot/postgres'
+import pg from 'pg'
+import { diagnose } from '../../../src/agent/commands/doctor.ts'
+import { deferred } from '../../../src/util/deferred.ts'
 import { eventually } from '../../support/eventually.ts'
 import { tolerantMember } from '../../support/members.ts'
+import { PostgresServer, WITHOUT_POSTGRES } from '../../support/servers/postgres-server.ts'
 import { open, withoutBrowser } from './browser.ts'
 import { HEALTHY_KIND, simulateIncident } from './incident.ts'
 import { serve } from './served.ts'
@@ -75,10 +80,47 @@ test('puts the kinds in trouble first, with the reason and the process', {
   const cells = alarming.map(
     async (cell) => `${await cell.getAttribute('data-label')} ${await cell.textContent()}`,
   )
-  assert.deepEqual(await Promise.all(cells), ['Failed writes 3', 'Overdue alarms 2', 'Unsaved 1'])
+  assert.deepEqual(await Promise.all(cells), ['Failed write attempts 3', 'Overdue alarms 2', 'Unsaved 1'])
   await page.getByRole('button', { name: '3 object kinds' }).waitFor()
 
   troubles.clear()
   await page.getByRole('button', { name: 'object kind' }).waitFor({ state: 'detached' })
   assert.equal(await table.locator('.problem, [data-alarming=true]').count(), 0)
+})
+
+test('names only the storage while PostgreSQL is down, on the page and in doctor', {
+  skip: withoutBrowser || WITHOUT_POSTGRES,
+}, async (t) => {
+  const database = await PostgresServer.start(t)
+  const pool = new pg.Pool({ connectionString: database.url() }).on('error', () => undefined)
+  const cluster = await tolerantMember(t, { nodeName: 'web-1' })
+  t.after(() => pool.end())
+  const carts = objects(cluster, 'carts', {
+    storage: postgres(pool).storage,
+    initial: { items: 0 },
+    methods: { add: (cart) => ++cart.items },
+  })
+  const keys = ['ada', '민수']
+  for (const key of keys) await carts.get(key).add()
+  const page = await open(t, (await serve(t, cluster)).url, { viewport: { width: 1_366, height: 650 } })
+
+  await database.crash()
+  for (const key of keys) await assert.rejects(carts.get(key, { timeout: 500 }).add(), { reason: 'timeout' })
+  // Once this later call counts as hung, the earlier ones have waited long enough.
+  const release = deferred<void>()
+  cluster.subscribe('render', () => release.promise, { concurrency: 1 })
+  await assert.rejects(cluster.requestAny('render', '', { timeout: 2_000 }), { reason: 'timeout' })
+  const jobs = page.getByRole('region', { name: 'Jobs' })
+  await jobs.getByText('1 of 1 place').waitFor({ timeout: 120_000 })
+  assert.deepEqual(await jobs.getByRole('rowheader').allTextContents(), ['render'])
+  assert.deepEqual(await page.locator('#objects .problem').allTextContents(), ['The storage is unavailable'])
+  const findings = (await diagnose(cluster, Date.now)).map(({ about, text }) => `${about}: ${text}`)
+  const aboutCarts = findings.filter((text) => text.includes('carts')).join('\n')
+  assert.match(aboutCarts, /^objects: kind "carts": the storage cannot be used: .*$/)
+  const limits = (await cluster.metrics()).find(({ name }) => name === 'folkmoot.links.topic.places.limit')
+  assert.doesNotMatch(JSON.stringify(limits), /\d{10}/)
+
+  release.resolve()
+  await database.restart()
+  await page.locator('#objects .problem').waitFor({ state: 'detached' })
 })

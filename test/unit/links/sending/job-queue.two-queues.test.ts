@@ -70,7 +70,7 @@ for (const [frame, cause] of [
     await b.link.send(frame)
     await run(1_200)
     assert.match(named.error, cause)
-    assert.match(other.error, /all workers were busy\. Add workers/)
+    assert.match(other.error, /all workers were busy\. .* add workers/)
   })
 
 test('the long queue of another topic does not keep jobs from a worker', async () => {
