@@ -46,6 +46,11 @@ export interface NamedHistoryRecord extends HistoryRecord {
   readonly name: string
 }
 
+/** After a restart, a member refutes what its earlier process has announced. Nobody has suspected it. */
+export function isSelfRefutation({ name, change, accuser }: NamedHistoryRecord): boolean {
+  return change === 'refuted' && accuser === name
+}
+
 /** The process that serves the page. */
 export interface Origin {
   /** It differs for each process. */

@@ -1,6 +1,9 @@
 /**
  * The sessions of browsers. A cookie holds the ID and the end of its session, signed with the token, so
  * every process that has the token accepts it. A sign-out is remembered by the process that handles it.
+ *
+ * A browser also sends a cookie to the other ports of its host, and to the paths below its own. A sign-out
+ * could not reach the dashboards there, so each `site`, the host and path of a dashboard, has its own cookie.
  */
 import { createHash, createHmac, randomUUID } from 'node:crypto'
 import { BoundedSet } from '../util/bounded-map.ts'
@@ -18,34 +21,27 @@ export interface Session {
 
 export class Sessions {
   readonly #token: string
-  /**
-   * Browsers share cookies between ports, so the name depends on the token. Otherwise two agents on one
-   * machine would overwrite each other's cookie.
-   */
-  readonly #cookieName: string
   readonly #ended = new BoundedSet<string>(MAX_ENDED_SESSIONS)
 
   constructor(token: string) {
     this.#token = token
-    const hash = createHash('sha256').update(`folkmoot dashboard ${token}`).digest('hex')
-    this.#cookieName = `folkmoot-${hash.slice(0, 8)}`
   }
 
   /** Returns the header `Set-Cookie` of a new session. */
-  begin(now: number): string {
+  begin(site: string, now: number): string {
     const content = `${randomUUID()}.${now + 1_000 * SESSION_SECONDS}`
-    return this.#cookie(`${content}.${this.#sign(content)}`, SESSION_SECONDS)
+    return this.#cookie(site, `${content}.${this.#sign(content)}`, SESSION_SECONDS)
   }
 
   /** Returns the header `Set-Cookie` that removes the cookie. */
-  end(session: Session | undefined): string {
+  end(site: string, session: Session | undefined): string {
     if (session !== undefined) this.#ended.add(session.id)
-    return this.#cookie('', 0)
+    return this.#cookie(site, '', 0)
   }
 
   /** The open session in a header `Cookie`. */
-  find(header: string, now: number): Session | undefined {
-    const prefix = `${this.#cookieName}=`
+  find(site: string, header: string, now: number): Session | undefined {
+    const prefix = `${cookieNameOf(site)}=`
     for (const cookie of header.split(/; */).filter((one) => one.startsWith(prefix))) {
       const [id, end, signature = ''] = cookie.slice(prefix.length).split('.')
       const session = { id, expiresAt: Number(end) }
@@ -63,7 +59,11 @@ export class Sessions {
   }
 
   /** Scripts of the page cannot read it. */
-  #cookie(value: string, maxAgeSeconds: number): string {
-    return `${this.#cookieName}=${value}; HttpOnly; SameSite=Strict; Max-Age=${maxAgeSeconds}`
+  #cookie(site: string, value: string, maxAgeSeconds: number): string {
+    return `${cookieNameOf(site)}=${value}; HttpOnly; SameSite=Strict; Max-Age=${maxAgeSeconds}`
   }
+}
+
+function cookieNameOf(site: string): string {
+  return `folkmoot-${createHash('sha256').update(site).digest('hex').slice(0, 8)}`
 }

@@ -8,7 +8,7 @@ import { HEARTBEAT_INTERVAL_MS } from '../protocol.ts'
 import { EventStreamParser } from './event-stream-parser.ts'
 import { Failure, failureOf, invalidResponse, noResponse, REQUEST_TIMEOUT_MS } from './failure.ts'
 
-/** An `old` feed still has its last state. A `failed` one has none. */
+/** An `old` feed still has its last state, and so has one that is `loading` after a pause. A `failed` one has none. */
 export type FeedStatus = 'loading' | 'current' | 'old' | 'failed'
 
 /** Reads one stream to its end. */
@@ -34,13 +34,16 @@ export class PageFeed {
   readonly failure = signal<Failure | undefined>(undefined)
   /** How far the clock of the serving process is ahead. */
   readonly clockOffset = signal(0)
-  /** Whether the state comes from another process than an earlier one did, until the user dismisses that. */
-  readonly hasBegunAnew = signal(false)
+  /** When the state began to come from another process, by the clock of that one, until the user dismisses it. */
+  readonly switchedAt = signal<number | undefined>(undefined)
+  readonly isPaused = signal(false)
   readonly barrier = computed(() => BARRIERS.find((one) => this.failure.value?.is(one)))
   readonly status = computed(() => this.#status())
   readonly #read: ReadStream
   readonly #clock: ReadonlySignal<number>
   readonly #receivedAt = signal(0)
+  /** Whether no state has arrived since a pause began. */
+  readonly #isBehind = signal(false)
   #connection: Connection | undefined
   /** Ends a silent connection, or begins the next one. */
   #timer: ReturnType<typeof setTimeout> | undefined
@@ -58,7 +61,16 @@ export class PageFeed {
   /** Connects, and reconnects until it meets a barrier. It drops any earlier state. */
   follow(): void {
     this.stop(undefined)
-    this.#connect()
+    if (!this.isPaused.value) this.#connect()
+  }
+
+  /** A paused feed keeps its state, but has no connection. */
+  setPaused(isPaused: boolean): void {
+    if (isPaused === this.isPaused.value) return
+    this.isPaused.value = isPaused
+    this.#isBehind.value = true
+    this.#disconnect()
+    if (!isPaused && this.barrier.value === undefined) this.#connect()
   }
 
   /** Ends the connection, and drops all data. */
@@ -67,7 +79,7 @@ export class PageFeed {
     batch(() => {
       this.state.value = undefined
       this.failure.value = failure
-      this.hasBegunAnew.value = false
+      this.switchedAt.value = undefined
     })
   }
 
@@ -101,6 +113,7 @@ export class PageFeed {
       if (messages.length === 0 || connection.state === undefined) return
       this.state.value = connection.state
       this.failure.value = undefined
+      this.#isBehind.value = false
       this.#receivedAt.value = Date.now()
     })
   }
@@ -114,7 +127,7 @@ export class PageFeed {
     const { id } = start.parts.origin
     connection.state = stateOf(start)
     this.clockOffset.value = start.now - Date.now()
-    if (id !== (this.state.value?.parts.origin.id ?? id)) this.hasBegunAnew.value = true
+    if (id !== (this.state.value?.parts.origin.id ?? id)) this.switchedAt.value = start.now
   }
 
   #onEnd(connection: Connection, failure: Failure): void {
@@ -140,6 +153,7 @@ export class PageFeed {
   #status(): FeedStatus {
     const hasFailed = this.failure.value !== undefined
     if (this.state.value === undefined) return hasFailed ? 'failed' : 'loading'
+    if (this.#isBehind.value && !hasFailed) return 'loading'
     return hasFailed || this.ageMs > HEARTBEAT_INTERVAL_MS + MAX_DELAY_MS ? 'old' : 'current'
   }
 }

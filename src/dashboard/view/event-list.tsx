@@ -9,12 +9,14 @@ const MAX_QUOTE_CHARS = 200
 
 export function EventList() {
   const since = origin.value?.since
+  // Suspicions are recorded late if no page was open.
+  const newestFirst = events.value?.toSorted((a, b) => b.event.at - a.event.at || b.seq - a.seq)
   return (
     <section class="card events" aria-labelledby="events-title" data-state={feed.status.value}>
       <h2 id="events-title">Events</h2>
       <Freshness subject="events" />
       <ol class="log">
-        {events.value?.toReversed().map(({ seq, event }) => (
+        {newestFirst?.map(({ seq, event }) => (
           <li key={`${origin.value?.id} ${seq}`} data-tone={toneOf(event)}>
             <Moment at={event.at} />
             <EventText event={event} />

@@ -58,23 +58,23 @@ export function Header() {
           You are still signed in. {signOutFailure.value}.
         </p>
       )}
-      {feed.hasBegunAnew.value && <NewView />}
+      {feed.switchedAt.value !== undefined && <NewView at={feed.switchedAt.value} />}
     </>
   )
 }
 
-function NewView() {
+function NewView({ at }: { at: number }) {
   return (
     <p class="card banner">
       <span>
-        This view began anew <Ago at={origin.value?.since ?? null} />: the serving process has restarted, or
-        another one responds. Earlier events are not known.
+        This view began anew <Ago at={at} />: the serving process has restarted, or another one responds. It
+        has only the events that this process has seen.
       </span>
       <button
         type="button"
         class="link"
         onClick={() => {
-          feed.hasBegunAnew.value = false
+          feed.switchedAt.value = undefined
         }}
       >
         Dismiss

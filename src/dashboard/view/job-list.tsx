@@ -1,14 +1,17 @@
 /** The job topics of the serving process, and why their jobs wait or fail. It shows nothing if there are none. */
 import { durationText } from '../page/durations.ts'
 import type { JobRecord } from '../records.ts'
+import { Piece } from './freshness.tsx'
+import { jobs } from './store.ts'
 import { Name } from './texts.tsx'
 
 const MAX_FINDING_CHARS = 400
 
-export function JobList({ jobs }: { jobs: readonly JobRecord[] }) {
-  if (jobs.length === 0) return null
+export function JobList() {
+  const all = jobs.value ?? []
+  if (all.length === 0) return null
   return (
-    <section class="jobs counts" aria-label="Jobs">
+    <Piece id="jobs" subject="jobs" label="Jobs" class="jobs counts">
       <table data-label="Jobs">
         <thead>
           <tr>
@@ -19,11 +22,11 @@ export function JobList({ jobs }: { jobs: readonly JobRecord[] }) {
             <th scope="col">Places taken</th>
           </tr>
         </thead>
-        {jobs.map((job) => (
+        {all.map((job) => (
           <TopicRows key={job.topic} {...job} />
         ))}
       </table>
-    </section>
+    </Piece>
   )
 }
 

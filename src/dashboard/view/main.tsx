@@ -3,12 +3,12 @@ import { render } from 'preact'
 import { useLayoutEffect, useRef } from 'preact/hooks'
 import { EventList } from './event-list.tsx'
 import { Header } from './header.tsx'
-import { Load } from './load.tsx'
 import { Login } from './login.tsx'
 import { MemberDetails } from './member-details.tsx'
 import { MemberList } from './member-list.tsx'
 import { MemberMap } from './member-map.tsx'
 import { closeDetails, filter, returnFocus, selected, showView, type View, view } from './navigation.ts'
+import { ProcessCard } from './process-card.tsx'
 import { announcement, feed } from './store.ts'
 
 const VIEWS: readonly [View, string][] = [
@@ -39,7 +39,7 @@ function Dashboard() {
         <EventList />
         {opened !== undefined && <MemberDetails key={opened} name={opened} />}
       </main>
-      <Load />
+      <ProcessCard />
       <nav aria-label="Views">
         {VIEWS.map(([name, label]) => (
           <button
@@ -95,4 +95,7 @@ function focusFilter(): void {
 }
 
 render(<Page />, document.body)
+// A browser opens only six HTTP/1.1 connections to a server, for all its tabs together.
+document.addEventListener('visibilitychange', () => feed.setPaused(document.hidden))
+feed.setPaused(document.hidden)
 feed.follow()

@@ -3,6 +3,7 @@ import { useLayoutEffect, useRef } from 'preact/hooks'
 import { rttText } from '../page/durations.ts'
 import { linkText } from '../page/link-text.ts'
 import type { Row } from '../page/member-table.ts'
+import { isSelfRefutation } from '../page-state.ts'
 import { type HistoryRecord, isGone, type Versions } from '../records.ts'
 import { Freshness } from './freshness.tsx'
 import { closeDetails } from './navigation.ts'
@@ -116,7 +117,7 @@ function Properties({ row: { member, condition, path } }: { row: Row }) {
 }
 
 function History({ name }: { name: string }) {
-  const entries = history.value?.filter((entry) => entry.name === name) ?? []
+  const entries = history.value?.filter((entry) => entry.name === name && !isSelfRefutation(entry)) ?? []
   return (
     <>
       <h3>History</h3>

@@ -49,7 +49,6 @@ export function showPiece(id: string): void {
   showView('members', piece)
   requestAnimationFrame(() => {
     piece.focus({ preventScroll: true })
-    piece.scrollTo(0, 0)
     piece.scrollIntoView({ block: 'start' })
   })
 }

@@ -13,7 +13,7 @@ const COUNTS = [
   ['waiting', 'Waiting'],
   ['hung', 'Hung'],
   ['unsaved', 'Unsaved'],
-  ['failedWrites', 'Failed writes'],
+  ['failedWrites', 'Failed write attempts'],
   ['overdueAlarms', 'Overdue alarms'],
 ] as const
 type Count = (typeof COUNTS)[number][0]

@@ -34,7 +34,7 @@ export const load = part('load')
 export const jobs = part('jobs')
 export const presences = part('presences')
 export const kinds = part('kinds')
-/** Oldest first. */
+/** In the order of their recording. */
 export const events = computed(() => feed.state.value?.events)
 const members = computed(() => feed.state.value?.members)
 
@@ -83,5 +83,7 @@ effect(() => {
   const { failed } = counts.value
   const marks = [...(isFeedDown.value ? ['not live'] : []), ...(failed > 0 ? [`${failed} failed`] : [])]
   const name = self.value === '' ? 'Folkmoot' : `${self.value} · Folkmoot`
-  document.title = marks.length === 0 ? name : `(${marks.join(', ')}) ${name}`
+  // The counts of a hidden tab would be outdated.
+  const note = feed.isPaused.value ? 'paused' : marks.join(', ')
+  document.title = note === '' ? name : `(${note}) ${name}`
 })

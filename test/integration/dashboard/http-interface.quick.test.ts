@@ -171,18 +171,19 @@ test('wants the token it was given, or open: true', async (t) => {
 
 test('a sign-out ends the streams and the cookie of its session, and of no other', async (t) => {
   const one = await member(t, 'one')
-  const [url, otherUrl] = [
-    await serve(t, dashboard(one, { token: 'secret' })),
-    await serve(t, dashboard(one, { token: 'secret' })),
-  ]
+  let instance = dashboard(one, { token: 'secret' })
+  const url = await serve(t, (incoming, response) => instance(incoming, response))
   const bearer = { authorization: 'Bearer secret' }
-  const session = (method: string, headers: Record<string, string>, at = url) =>
-    fetch(`${at}/session`, { method, headers })
-  const signIn = async (at: string) => {
-    const [cookie] = String((await session('POST', bearer, at)).headers.get('set-cookie')).split(';')
+  const session = (method: string, headers: Record<string, string>) =>
+    fetch(`${url}/session`, { method, headers })
+  const signIn = async () => {
+    const [cookie] = String((await session('POST', bearer)).headers.get('set-cookie')).split(';')
     return { cookie }
   }
-  const [first, second] = [await signIn(otherUrl), await signIn(url)]
+  const first = await signIn()
+  // As behind a load balancer.
+  instance = dashboard(one, { token: 'secret' })
+  const second = await signIn()
   assert.equal((await session('POST', first)).headers.get('set-cookie'), null, 'a cookie gets no other')
   const [ended, ...others] = await Promise.all([first, second, bearer].map((one) => Stream.open(url, one)))
   assert.equal((await session('DELETE', first)).status, 204)

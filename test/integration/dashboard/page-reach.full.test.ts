@@ -8,7 +8,7 @@ import { describe, type TestContext, test } from 'node:test'
 import type { Locator, Page } from 'playwright-core'
 import { eventually } from '../../support/eventually.ts'
 import { open, withoutBrowser } from './browser.ts'
-import { simulateIncident, TOPIC } from './incident.ts'
+import { HEALTHY_KIND, simulateIncident, TOPIC } from './incident.ts'
 import { rowOf, seen, serve, visibleText } from './served.ts'
 import { SimulatedCluster } from './simulated-cluster.ts'
 
@@ -165,6 +165,41 @@ describe('the page', { skip: withoutBrowser }, () => {
       })
       await takePictures(page, `first-screen-${name.replaceAll(' ', '-')}`)
     }
+  })
+
+  test('shows eight members of an incident on a small laptop, and the headers of scrolled tables', async (t) => {
+    const { sim, page } = await openIncident(t, { width: 1_366, height: 650 }, 5)
+    sim.requests = 1
+    await page.getByRole('region', { name: 'Messaging' }).waitFor()
+    await takePictures(page, 'laptop')
+    assert.equal((await page.evaluate<string[]>(UNCOVERED_NAMES)).length, 8)
+
+    for (let i = 0; i < 20; i++) {
+      sim.kinds.set(`kind-${i}`, { summary: () => HEALTHY_KIND })
+      sim.presences.set(`presence-${i}`, { size: i, unreachable: [] })
+      sim.jobs.push({ topic: `topic-${i}`, queue: null, places: null, findings: [] })
+    }
+    for (const [row, header] of [
+      ['kind-9', 'Holders'],
+      ['presence-9', 'Entries'],
+      ['topic-9', 'Workers'],
+    ]) {
+      await page.getByRole('rowheader', { name: row }).scrollIntoViewIfNeeded()
+      const card = await boxOf(page.locator('.process'))
+      const { y } = await boxOf(page.getByRole('columnheader', { name: header }))
+      assert.ok(y >= card.y && y < card.y + card.height, `${header} is at ${y}`)
+    }
+    await takePictures(page, 'laptop-scrolled')
+  })
+
+  test('puts a table in trouble above the others', async (t) => {
+    const { sim, page } = await openIncident(t, DESKTOP)
+    const startsWith = (id: string) => page.locator(`.process > #${id}:first-child`).waitFor()
+    await startsWith('jobs')
+    sim.jobs = sim.jobs.map((job) => ({ ...job, findings: [] }))
+    await startsWith('objects')
+    sim.kinds.delete('documents')
+    await startsWith('presences')
   })
 
   test('empties the filter at Escape while the details are open', async (t) => {

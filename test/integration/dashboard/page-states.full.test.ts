@@ -57,7 +57,7 @@ describe('the page', { skip: withoutBrowser, concurrency: 2 }, () => {
 
       server.fail(fault)
       await page.getByRole('alert').filter({ hasText: reason }).waitFor()
-      for (const subject of ['members', 'map', 'events', 'jobs and load', 'presences'])
+      for (const subject of ['members', 'map', 'events', 'jobs', 'presences'])
         await page.getByText(new RegExp(`^Last known ${subject}, \\d+ s old`)).waitFor()
       assert.equal(await notice.count(), 1)
       assert.notEqual(await colorOfAlive(page), healthy)
@@ -183,6 +183,35 @@ describe('the page', { skip: withoutBrowser, concurrency: 2 }, () => {
     await page.getByRole('listitem').filter({ hasText: 'This view began' }).waitFor()
     await page.getByRole('button', { name: 'Dismiss' }).click()
     await notice.waitFor({ state: 'detached' })
+  })
+
+  test('puts suspicions from before it was opened below later events', async (t) => {
+    const sim = simulateIncident()
+    const server = await serve(t, sim.cluster)
+    const letTimePass = (now = Date.now()) => eventually('a later time', () => Date.now() > now + 100)
+    await letTimePass()
+    sim.suspect('db-2', 'db-1')
+    sim.refute('db-2')
+    await letTimePass()
+    sim.setTags('db-1', { zone: '서울' })
+    const lines = region(await open(t, server.url), 'Events').locator('li p')
+    await lines.getByText('refuted').waitFor()
+    assert.deepEqual((await lines.allTextContents()).slice(0, 3), [
+      'db-1 changed tags or address',
+      'db-2 refuted the suspicion of db-1',
+      'db-1 suspects db-2',
+    ])
+  })
+
+  test('gives the time of a switch to a process that has run for an hour', async (t) => {
+    const server = await serve(t, simulateIncident().cluster)
+    const page = await open(t, server.url)
+    await seen(page, 'db-1', 'alive')
+    const hourAgo = Date.now() - 3_600_000
+    const clock = t.mock.method(Date, 'now', () => hourAgo)
+    server.replace(simulateIncident().cluster)
+    clock.mock.restore()
+    assert.match(await visibleText(page.getByText('This view began anew')), /anew \d+ s ago/)
   })
 
   test('does not call idle workers busy after their outage', async (t) => {

@@ -146,3 +146,9 @@ for (const [before, after, became] of [
     assert.ok(update.type === 'member-update')
     assert.equal(update.became, became)
   })
+
+test('reports no suspicion if a restarted member refutes its earlier process', () => {
+  const view = new ClusterView('a', 'e', 0)
+  view.learn([entry('a', 'refuted', 20, 'a'), entry('a', 'refuted', 10, 'b')], 100)
+  assert.deepEqual(view.log.newest(10), [{ type: 'refuted', at: 90, member: 'a', accuser: 'b' }])
+})

@@ -3,14 +3,15 @@ import { test } from 'node:test'
 import { Sessions } from '../../../src/dashboard/sessions.ts'
 
 const DAYS_30_MS = 30 * 86_400_000
-const cookieOf = (sessions: Sessions) => sessions.begin(1_000).split(';')[0]
+const SITE = 'ops.test:7380/'
+const cookieOf = (sessions: Sessions) => sessions.begin(SITE, 1_000).split(';')[0]
 
 test('accepts a cookie in each process with the token, for 30 days', () => {
   const cookie = cookieOf(new Sessions('secret'))
   const other = new Sessions('secret')
   assert.ok(!cookie.includes('secret'))
-  assert.notEqual(other.find(`a=b; ${cookie}; c=d`, 999 + DAYS_30_MS), undefined)
-  assert.equal(other.find(cookie, 1_000 + DAYS_30_MS), undefined)
+  assert.notEqual(other.find(SITE, `a=b; ${cookie}; c=d`, 999 + DAYS_30_MS), undefined)
+  assert.equal(other.find(SITE, cookie, 1_000 + DAYS_30_MS), undefined)
 })
 
 test('refuses a cookie that was changed, or signed with another token', () => {
@@ -26,13 +27,22 @@ test('refuses a cookie that was changed, or signed with another token', () => {
     `${id}.9${end}.${signature}`,
     foreign,
   ])
-    assert.equal(sessions.find(`${name}=${wrong}`, 2_000), undefined, wrong)
+    assert.equal(sessions.find(SITE, `${name}=${wrong}`, 2_000), undefined, wrong)
 })
 
 test('ends only the session that signs out', () => {
   const sessions = new Sessions('secret')
   const [first, second] = [cookieOf(sessions), cookieOf(sessions)]
-  sessions.end(sessions.find(first, 2_000))
-  assert.equal(sessions.find(first, 2_000), undefined)
-  assert.deepEqual(sessions.find(`${first}; ${second}`, 2_000), sessions.find(second, 2_000) ?? 'none')
+  sessions.end(SITE, sessions.find(SITE, first, 2_000))
+  assert.equal(sessions.find(SITE, first, 2_000), undefined)
+  assert.deepEqual(
+    sessions.find(SITE, `${first}; ${second}`, 2_000),
+    sessions.find(SITE, second, 2_000) ?? 'none',
+  )
+})
+
+test('opens only the site of its sign-in', () => {
+  const sessions = new Sessions('secret')
+  for (const other of ['ops.test:7381/', 'ops.test:7380/cluster/'])
+    assert.equal(sessions.find(other, cookieOf(sessions), 2_000), undefined, other)
 })
