@@ -23,7 +23,7 @@ import { postgres } from 'folkmoot/postgres'
  * @property {Bid[]} bids The highest bid comes first.
  */
 
-/** Each call encodes the whole state, so an auction keeps only its highest bids. */
+/** Each change writes and sends the whole state, so an auction keeps only its highest bids. */
 const MAX_BIDS = 20
 const MAX_AMOUNT = 1_000_000_000
 const MAX_DURATION_SECONDS = 7 * 24 * 60 * 60

@@ -53,8 +53,9 @@ test('lists exactly the errors that the sources create', () => {
   assert.ok(made.length > 25, 'the sources are read')
   assert.deepEqual([...documented].sort(), [...new Set(made)].sort())
   const named = pages.flatMap((page) => textOf(page).match(/\bERR_[A-Z_]+/g) ?? [])
+  const ofNode = ['ERR_STREAM_PREMATURE_CLOSE']
   assert.deepEqual(
-    named.filter((code) => !made.includes(code)),
+    named.filter((code) => !made.includes(code) && !ofNode.includes(code)),
     [],
   )
 })
