@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { checkout } from '../checkout.ts'
 
-/** Describes the source in a checkout, such as `2.0.0 (commit 8fa0a4c4, with uncommitted changes)`. */
+/** Describes the source in a checkout, such as `3.0.0 (commit 48d11888, with uncommitted changes)`. */
 export function folkmootVersion(folder: string = checkout): string {
   const { version } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
   const git = (...args: string[]) => spawnSync('git', args, { cwd: folder, encoding: 'utf8' }).stdout?.trim()

@@ -19,10 +19,12 @@ interface Instance {
 }
 
 export const LEDGERS: readonly KindName[] = ['ledgers', 'stored-ledgers']
+/** This build migrates them. */
+export const WALLETS: readonly KindName[] = ['wallets', 'stored-wallets']
 export const NOTES = ['옛 호출자', '새 호출자 😀']
 const keysOf = (prefix: string) => Array.from({ length: 20 }, (_, i) => `${prefix} ${i}`)
 /** These are called until a step of a deploy has ended. */
-const BUSY_KEYS = keysOf('바쁜')
+export const BUSY_KEYS = keysOf('바쁜')
 /** These fall silent one by one during a step, so that a watch has no later change that would repair it. */
 const FADING_KEYS = keysOf('fading')
 /** Each gets this many times more rounds than the one before, since the length of a round depends on the machine. */
@@ -43,6 +45,8 @@ export class Service {
   readonly #counts = new Map<string, number>()
   /** Each holder with each kind that it has served. */
   readonly #served = new Set<string>()
+  /** Whether a holder of the previous release can meet a migrated wallet. */
+  #mayRefuseWallets = false
   #processes = 0
   #rounds = 0
 
@@ -68,12 +72,32 @@ export class Service {
 
   /** Replaces both holders, one at a time. */
   async deploy(build: Build): Promise<void> {
+    if (build === 'previous') this.#mayRefuseWallets = true
     for (const holder of [...this.#holders]) {
       await this.#addHolder(build)
       await this.#underTraffic(async () => assert.equal(await holder.calls.call('drain'), 'done'))
       await kill(holder.child)
       this.#holders.shift()
     }
+    if (build === 'current') this.#mayRefuseWallets = false
+  }
+
+  /** Calls each key once, and checks the counts. Returns the errors of the calls that may be refused. */
+  async add(caller: number, kind: KindName, keys: string[]): Promise<string[]> {
+    const outcomes = await this.callers[caller].calls.call('add', kind, keys, NOTES[caller])
+    const refusals: string[] = []
+    for (const [i, outcome] of outcomes.entries()) {
+      const id = `${kind} ${keys[i]}`
+      if ('error' in outcome) {
+        assert.ok(this.#mayRefuseWallets && WALLETS.includes(kind), `${id}: ${outcome.error}`)
+        refusals.push(outcome.error)
+        continue
+      }
+      assert.equal(outcome.count, this.countOf(kind, keys[i]) + 1, `the count of ${id} in ${outcome.by}`)
+      this.#counts.set(id, outcome.count)
+      this.#served.add(`${outcome.by} ${kind}`)
+    }
+    return refusals
   }
 
   async #addHolder(build: Build): Promise<void> {
@@ -115,23 +139,15 @@ export class Service {
       for (let round = 1; isRunning; round++) {
         const keys = [...BUSY_KEYS, ...FADING_KEYS.filter((_, i) => round <= FADING_FACTOR ** i)]
         const caller = this.#rounds++ % this.callers.length
-        await Promise.all(LEDGERS.map((kind) => this.#add(caller, kind, keys)))
+        await Promise.all([
+          ...LEDGERS.map((kind) => this.add(caller, kind, keys)),
+          ...WALLETS.map((kind) => this.add(caller, kind, BUSY_KEYS)),
+        ])
         await sleep(ROUND_PAUSE_MS)
       }
     }
     await Promise.all([sendTraffic(), step().finally(() => (isRunning = false))])
     for (const caller of this.callers) await this.#checkWatches(caller)
-  }
-
-  async #add(caller: number, kind: KindName, keys: string[]): Promise<void> {
-    const outcomes = await this.callers[caller].calls.call('add', kind, keys, NOTES[caller])
-    for (const [i, outcome] of outcomes.entries()) {
-      const id = `${kind} ${keys[i]}`
-      if ('error' in outcome) assert.fail(`${id}: ${outcome.error}`)
-      assert.equal(outcome.count, this.countOf(kind, keys[i]) + 1, `the count of ${id} in ${outcome.by}`)
-      this.#counts.set(id, outcome.count)
-      this.#served.add(`${outcome.by} ${kind}`)
-    }
   }
 
   /** Each watch has only advanced, and comes to show the last change. */

@@ -5,8 +5,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { PREVIOUS_RELEASE, withoutReleased } from '../../../support/released.ts'
-import { PostgresServer, WITHOUT_POSTGRES } from '../../../support/servers/postgres-server.ts'
-import { KEYS, LEDGERS, NOTES, Service } from './service.ts'
+import { PostgresServer, sql, WITHOUT_POSTGRES } from '../../../support/servers/postgres-server.ts'
+import { BUSY_KEYS, KEYS, LEDGERS, NOTES, Service, WALLETS } from './service.ts'
+
+const LATE_KEYS = ['늦은 1', '늦은 2']
 
 async function checkLedgers(service: Service): Promise<void> {
   for (const kind of LEDGERS)
@@ -22,10 +24,39 @@ async function checkLedgers(service: Service): Promise<void> {
 test(`upgrades from ${PREVIOUS_RELEASE}, goes back and upgrades again, and loses no state and no change of a watch`, {
   skip: withoutReleased || WITHOUT_POSTGRES,
 }, async (t) => {
-  const service = await Service.start(t, (await PostgresServer.start(t)).url())
-  for (const build of ['current', 'previous', 'current'] as const) {
-    await service.deploy(build)
-    await checkLedgers(service)
+  const database = (await PostgresServer.start(t)).url()
+  const service = await Service.start(t, database)
+  const storedWallets = async () => {
+    const rows = await sql(database, "SELECT key, state FROM folkmoot_objects WHERE kind = 'stored-wallets'")
+    return new Map(rows.map(({ key, state }) => [key, state]))
   }
+  const inCents = (keys: string[]) =>
+    new Map(keys.map((key) => [key, { cents: 100 * service.countOf('stored-wallets', key) }]))
+  /** Returns the errors of a call of each key in both kinds, by both callers. */
+  async function addToWallets(keys: string[]): Promise<string[]> {
+    const errors: string[] = []
+    for (const kind of WALLETS)
+      for (const caller of [0, 1]) errors.push(...(await service.add(caller, kind, keys)))
+    return errors
+  }
+
+  // An upgrade fails no call.
+  await service.deploy('current')
+  await checkLedgers(service)
+  assert.deepEqual(await addToWallets(BUSY_KEYS), [])
+  assert.deepEqual(await storedWallets(), inCents(BUSY_KEYS))
+
+  // After a rollback, the calls of migrated wallets fail and change nothing. All other keys work.
+  await service.deploy('previous')
+  await checkLedgers(service)
+  assert.equal((await addToWallets(BUSY_KEYS)).length, 4 * BUSY_KEYS.length)
+  assert.deepEqual(await storedWallets(), inCents(BUSY_KEYS))
+  assert.deepEqual(await addToWallets(LATE_KEYS), [])
+
+  // The second upgrade migrates only the wallets that the rollback has created.
+  await service.deploy('current')
+  await checkLedgers(service)
+  assert.deepEqual(await addToWallets([...BUSY_KEYS, ...LATE_KEYS]), [])
+  assert.deepEqual(await storedWallets(), inCents([...BUSY_KEYS, ...LATE_KEYS]))
   t.diagnostic(`${service.countOf('ledgers', KEYS[0])} rounds of calls`)
 })
