@@ -71,7 +71,7 @@ export class PostgresServer {
     const { uid, gid } = this.#options
     if (uid !== undefined && gid !== undefined) chownSync(this.#folder, uid, gid)
     t.after(async () => {
-      for (const pid of this.#stopped) process.kill(pid, 'SIGCONT')
+      this.#resume()
       await Promise.all(this.#children.map(quit))
       rmSync(this.#folder, { recursive: true, force: true, maxRetries: 3 })
     })
@@ -143,6 +143,12 @@ export class PostgresServer {
     const children = childrenOf(postmaster)
     for (const pid of children) process.kill(pid, 'SIGSTOP')
     this.#stopped.push(...children, Number(postmaster.pid))
+    // A stopped backend would not notice the end of its postmaster, and would outlive an aborted test.
+    process.prependOnceListener('exit', () => this.#resume())
+  }
+
+  #resume(): void {
+    for (const pid of this.#stopped.splice(0)) process.kill(pid, 'SIGCONT')
   }
 
   /** `more` has settings for this run, such as `synchronous_commit=off`. */

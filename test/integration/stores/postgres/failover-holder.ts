@@ -1,4 +1,5 @@
 /** A process that holds three kinds on one pool, for `storage-failovers.full.test.ts`. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { Cluster } from 'folkmoot'
 import { objects } from 'folkmoot/objects'
 import { postgres } from 'folkmoot/postgres'
@@ -6,6 +7,7 @@ import pg from 'pg'
 import { serveCalls } from '../../../support/processes/child-process.ts'
 
 const TRAFFIC_INTERVAL_MS = 200
+const QUERY_TIMEOUT_MS = 5_000
 
 const [connectionString] = process.argv.slice(2)
 // A small pool fills sooner.
@@ -33,12 +35,9 @@ const functions = {
     setInterval(() => functions.addToAll(`${prefix} ${calls++ % 20}`, 5_000), TRAFFIC_INTERVAL_MS)
   },
   isFullOfLogins: () => pool.waitingCount > 0 && pool.idleCount === 0 && lent === 0,
-  /** Whether a query of the application succeeds. */
+  /** Whether a query of the application succeeds. On a pool that stays full, it would never settle. */
   query: () =>
-    pool.query('SELECT 1').then(
-      () => true,
-      () => false,
-    ),
+    Promise.race([pool.query('SELECT 1').then(Boolean, () => false), sleep(QUERY_TIMEOUT_MS, false)]),
 }
 
 export type HolderFunctions = typeof functions

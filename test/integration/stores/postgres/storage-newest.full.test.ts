@@ -17,6 +17,7 @@ if (!WITHOUT_NEWEST)
   await Promise.all([
     import('./schemas.full.test.ts'),
     import('./storage-contract.test.ts'),
+    import('./storage-edits.test.ts'),
     import('./storage-failovers.full.test.ts'),
     import('./storage-outages.full.test.ts'),
     import('./storage-pools.full.test.ts'),
