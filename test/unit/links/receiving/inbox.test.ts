@@ -327,3 +327,12 @@ for (const [turns, isLoss] of [
     assert.equal(inbox.isIdle, true)
     assert.equal(inbox.lastLoss !== undefined, isLoss)
   })
+
+test('unlinks the running calls of a closed subscription, so that a hung one retains no other', () => {
+  const { send, inbox, subscriber } = receiving()
+  for (const topic of ['a', 'b']) send(topic)
+  const { load } = subscriber
+  assert.equal(load?.calls.length, 2)
+  inbox.onUnsubscribed('a', subscriber)
+  assert.deepEqual(load.calls, [])
+})

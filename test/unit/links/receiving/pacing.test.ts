@@ -162,3 +162,12 @@ for (const [name, otherMs, isPaced] of [
     const starts = loop.starts()
     assert.ok(isPaced ? starts < 40 : starts === UNLIMITED, `${starts} starts`)
   })
+
+test('lets go of the sample of a subscription that has no more calls', (t) => {
+  const loop = new Loop()
+  loop.turn({ calls: 1, eachMs: 1 })
+  loop.idle(10_000)
+  const { mock } = t.mock.method(loop.sample.blocks, 'onTurnEnded')
+  loop.turn({ calls: 1, eachMs: 1, sample: new CallSample() })
+  assert.equal(mock.callCount(), 0)
+})
