@@ -65,7 +65,7 @@ export const SECTIONS: readonly Section[] = [
   {
     name: 'wide',
     about: 'every feature beside its cheapest alternative',
-    minutes: 25,
+    minutes: 30,
     uses: ['Redis', 'NATS', 'PostgreSQL', 'serf', 'Go'],
     load: () => import('./sections/wide.ts'),
   },

@@ -17,7 +17,8 @@ export const open: Open = async ({ database = '' }) => ({
     await pool.query(`${CREATE_STATES}; TRUNCATE states`)
     const state = JSON.stringify({ count: 0, value: payloadOf(row) })
     await pool.query('INSERT INTO states SELECT unnest($1::text[]), 0, 0, $2', [KEYS, state])
-    if (row.via === 'method') return (_, i) => change(pool, 'with a version', keyOf(i))
+    // It keeps no state open, so each change reads the row.
+    if (row.via === 'method' || row.via === 'open') return (_, i) => change(pool, 'with a version', keyOf(i))
     if (row.via === 'read') return (_, i) => read(pool, keyOf(i))
     const watched = new WatchedKeys()
     const listener = await pool.connect()

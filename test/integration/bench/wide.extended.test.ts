@@ -38,18 +38,21 @@ test('measures the chosen rows beside their alternatives and floors', async () =
 })
 
 for (const [group, needs, count] of [
-  ['methods', 'Redis', 5],
+  ['methods', 'Redis', 6],
   ['states', 'Redis', 7],
-  ['stored', 'PostgreSQL', 5],
+  ['stored', 'PostgreSQL', 6],
+  ['opens', 'PostgreSQL', 3],
 ] as const)
   test(`measures the group ${group} beside ${needs} and the previous release`, {
     skip: !IS_CI && (remediesFor([needs]) ?? false),
   }, async () => {
     const [{ rows }] = (await wide.run({ ...QUICK, rows: [group], withRelease: true })).tables
     assert.equal(rows.length, count)
-    for (const row of rows)
-      for (const column of ['CPU ratio', 'CPU ratio of previous'])
-        assert.ok(ratioOf(row[column]) > 0, `${row.operation}: ${column}`)
+    for (const row of rows) {
+      const name = String(row.operation)
+      assert.ok(ratioOf(row['CPU ratio']) > 0, name)
+      assert.equal(ratioOf(row['CPU ratio of previous']) > 0, !/idempotent|migration/.test(name), name)
+    }
   })
 
 test('runs a command that needs the token of its agent', async () => {
