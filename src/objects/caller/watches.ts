@@ -125,8 +125,8 @@ export class Watches {
         continue
       }
       const [key, call, id, result] = update
-      this.#context.reports.count('watch-reads')
-      if (!this.#reads.get(key)?.get(call)?.onPushed(id, result)) unwanted.push(id)
+      if (this.#reads.get(key)?.get(call)?.onPushed(id, result)) this.#context.reports.count('watch-reads')
+      else unwanted.push(id)
     }
     return unwanted.join(',')
   }

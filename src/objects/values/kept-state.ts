@@ -9,7 +9,7 @@ import type { OpenedState, Shape } from './shape.ts'
 export const MAX_STATE_BYTES = 64 * 2 ** 20
 /** The first character of a state in the form of `encoding.ts`. */
 export const ENCODED = 'j'
-/** This `keep` runs too late to refuse a call, so it may nest about as deeply as the stack allows. */
+/** A refusal would lose the state, so it may nest about as deeply as the stack allows. */
 const RULES = { ...KEPT_RULES, maxDepth: 1_000 }
 
 /** For a result of `keep` other than undefined. Throws InvalidArgument. */

@@ -2,6 +2,7 @@
 import { isPlainObject } from '../../util/plain-object.ts'
 import type { Outline } from './outline.ts'
 import { describePath, hasPart, partAt, type Step } from './paths.ts'
+import type { Shape } from './shape.ts'
 
 /** The path of a NaN that `before` does not have. */
 export function findNewNaN(state: unknown, before: unknown): string | undefined {
@@ -10,16 +11,19 @@ export function findNewNaN(state: unknown, before: unknown): string | undefined 
   return undefined
 }
 
-/** The path of a NaN in a property of the outline that the former state has lacked. That is seldom needed. */
-export function findNaNOfMissing(
-  state: unknown,
-  outline: Outline,
-  former: () => unknown,
-): string | undefined {
-  const found = [...outlinedNaNs(state, outline, [])]
-  const before = found.length === 0 ? undefined : former()
-  const steps = found.find((one) => !hasPart(partAt(before, one.slice(0, -1)), one[one.length - 1]))
+/** The path of a NaN in a property that `initial` has, and that the former state has lacked. */
+export function findNaNOfMissing(state: unknown, shape: Shape, former: () => unknown): string | undefined {
+  const found = [...outlinedNaNs(state, shape.outline, [])]
+  if (found.length === 0) return undefined
+  const [before, initial] = [former(), shape.openBlank().state]
+  const steps = found.find((one) => lacks(before, one) && !Number.isNaN(partAt(initial, one)))
   return steps && describePath('state', steps)
+}
+
+/** A part that was `null`, or another variant, is not missing: a method has now made it anew. */
+function lacks(part: unknown, [step, ...rest]: readonly string[]): boolean {
+  if (step === undefined || !isPlainObject(part)) return false
+  return !Object.hasOwn(part, step) || lacks(part[step], rest)
 }
 
 function* pathsOfNaN(part: unknown, steps: readonly Step[]): Generator<string> {

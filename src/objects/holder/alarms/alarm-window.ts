@@ -14,10 +14,11 @@ export class AlarmWindow {
   #passedAtTick = 0
   #passedInLastSecond = 0
   #wasBusyAtTick = false
+  #minAlarms = MIN_WINDOW_ALARMS
 
   get hasRoom(): boolean {
     const pace = Math.max(this.#passedInLastSecond, this.#passed - this.#passedAtTick)
-    return this.#begun - this.#passed < MIN_WINDOW_ALARMS + pace
+    return this.#begun - this.#passed < this.#minAlarms + pace
   }
 
   /** Returns the number for `end()`. */
@@ -27,6 +28,10 @@ export class AlarmWindow {
 
   end(number: number): void {
     this.#passed = Math.max(this.#passed, number)
+  }
+
+  lift(): void {
+    this.#minAlarms = Number.POSITIVE_INFINITY
   }
 
   /** Call it each second. If the window has stood still since the last one, all its alarms count as ended. */

@@ -58,6 +58,8 @@ export class Alarms {
   readonly #ringing = new Set<ObjectSlot>()
   #caughtUp: Deferred<void> | undefined
   #timer: { readonly time: number; readonly cancel: () => void } | undefined
+  /** Whether due alarms had to stay in the heap when the last ones began. */
+  #isBehind = false
   #isStopped = false
 
   constructor(context: AlarmsContext) {
@@ -96,8 +98,31 @@ export class Alarms {
   /** The alarm takes its turn among the calls. */
   ring(activation: Activation): void {
     this.#ringing.add(activation.slot)
-    // The call begins after an `await`, so that it runs neither inside a step nor in the context of another call.
+    // The alarm joins the queue, and so runs neither inside a step nor in the context of another call.
+    activation.calls.hold()
     void this.#context.inContext(() => this.#ring(activation))
+  }
+
+  /** A call must not overtake an alarm that only waits for the window, as a bid would the end of its auction. */
+  ringBeforeCall(activation: Activation): void {
+    const { slot } = activation
+    const mayWait = slot.heapIndex >= 0 && (this.#isBehind || !this.#window.hasRoom)
+    if (!mayWait || Number(slot.alarm) > Date.now() || this.#ringing.has(slot)) return
+    this.#heap.remove(slot)
+    this.#due.set(slot, 0)
+    this.ring(activation)
+  }
+
+  /** For a drain without a storage. The alarms that wait could otherwise end with this process. */
+  liftWindow(): void {
+    const late = this.#heap.before(Date.now() + 1)
+    this.#window.lift()
+    for (const slot of late) {
+      if (slot.heapIndex >= 0) this.#begin(slot)
+      // A kept state opens too late for the step that rings it.
+      if (slot.activation?.state.name === 'opening' && this.isDue(slot)) this.ring(slot.activation)
+    }
+    this.#arm()
   }
 
   /** Resolves when all alarms that are due have begun. */
@@ -159,24 +184,27 @@ export class Alarms {
     for (let count = 0; count < MAX_ALARMS_PER_TURN && this.#window.hasRoom; count++) {
       const slot = this.#heap.earliest
       if (slot === undefined || Number(slot.alarm) > now) break
-      this.#heap.remove(slot)
-      this.#due.set(slot, this.#window.begin())
-      this.#context.step(slot)
+      this.#begin(slot)
     }
     this.#arm()
-    if (this.nextTime <= now) return
+    this.#isBehind = this.nextTime <= now
+    if (this.#isBehind) return
     this.#caughtUp?.resolve()
     this.#caughtUp = undefined
+  }
+
+  #begin(slot: ObjectSlot): void {
+    this.#heap.remove(slot)
+    this.#due.set(slot, this.#window.begin())
+    this.#context.step(slot)
   }
 
   async #ring(activation: Activation): Promise<void> {
     const { slot, calls, changes } = activation
     const { self: caller } = this.#context
     const run = () => changes.tracked && this.#run(activation, changes.tracked)
-    await undefined
     try {
-      if (activation.isServing)
-        await calls.add({ key: slot.key, type: 'alarm', caller, signal: NEVER_ABORTED, run })
+      await calls.add({ key: slot.key, type: 'alarm', caller, signal: NEVER_ABORTED, run })
     } catch {
       // `#run` has reported a failure of the alarm. After any other, the alarm is still in the state.
     }
