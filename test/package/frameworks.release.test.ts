@@ -1,8 +1,10 @@
 /** Packages that load this one in their own ways, with their default settings. */
 import assert from 'node:assert/strict'
+import { cpSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { blockWith } from '../integration/docs/pages.ts'
 import { consumer, folderIn, hosts, run, tarball, withoutRegistry } from './installations.ts'
 
 const skip = await withoutRegistry()
@@ -20,6 +22,29 @@ test('a member starts', async () => {
   const folder = folderIn(t, await consumer(), { 'package.json': '{}', 'pool.test.js': suite })
   const jest = join(await hosts(), 'node_modules', 'jest', 'bin', 'jest.js')
   assert.match(await run(process.execPath, [jest, '--rootDir', folder], { cwd: folder }), /1 passed, 1 total/)
+})
+
+test("keeps the states of objects when Vite's server evaluates an edited module", { skip }, async (t) => {
+  const program = `import { readFileSync, writeFileSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { createServer } from 'vite'
+const vite = await createServer({ server: { middlewareMode: true, ws: false }, logLevel: 'silent' })
+const load = () => vite.ssrLoadModule('/carts.mjs')
+const first = await load()
+console.log(await first.carts.get('민지').add())
+const edited = readFileSync('carts.mjs', 'utf8').replace('count: 0', '$&, step: 10').replace('++cart.count', '(cart.count += cart.step)')
+// The watcher of files may not have started yet.
+while ((await load()) === first) await sleep(200, writeFileSync('carts.mjs', edited))
+console.log(await (await load()).carts.get('민지').add(), await first.carts.get('민수').add())
+await Promise.all([vite.close(), (await globalThis.member).shutdown()])
+`
+  const folder = folderIn(t, await hosts(), {
+    'package.json': '{}',
+    'main.mjs': program,
+    'carts.mjs': blockWith('docs/guide/frameworks.md', '// carts.mjs'),
+  })
+  cpSync(join(await consumer(), 'node_modules'), join(folder, 'node_modules'), { recursive: true })
+  assert.equal(await run(process.execPath, ['--no-warnings', 'main.mjs'], { cwd: folder }), '1\n11 10\n')
 })
 
 test('registers metrics with prom-client 14', { skip }, async (t) => {

@@ -10,6 +10,7 @@ import { hostname, tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
+import { blockWith } from '../integration/docs/pages.ts'
 import { eventually } from '../support/eventually.ts'
 import { addressOf } from '../support/local.ts'
 import { tolerantMember } from '../support/members.ts'
@@ -133,6 +134,23 @@ test('runs in Next.js without settings', { skip }, async (t) => {
   const folder = await build(t, "export default process.env.PORT ? {} : { output: 'standalone' }\n")
   assert.deepEqual(await answerOf(folder, await next(), 'start'), [HOST])
   assert.deepEqual(await answerOf(moveAway(t, folder), 'server.js'), [HOST])
+})
+
+test('builds a module with objects, whose state a page and a route share', { skip }, async (t) => {
+  const carts = "import { carts } from '../carts.mjs'\nexport const dynamic = 'force-dynamic'\n"
+  const add = "await carts.get('민지').add()"
+  const route = `${carts}export const GET = async () => Response.json(${add})`
+  const folder = await project(t, 'export default {}\n', route)
+  writeFileSync(join(folder, 'app', 'carts.mjs'), blockWith('docs/guide/frameworks.md', '// carts.mjs'))
+  mkdirSync(join(folder, 'app', 'cart'))
+  const page = `${carts}export default async function Page() { return <output>{${add}}</output> }`
+  writeFileSync(join(folder, 'app', 'cart', 'page.js'), page)
+  await run(process.execPath, [await next(), 'build'], { cwd: folder, env: { NEXT_TELEMETRY_DISABLED: '1' } })
+  await serving(folder, [await next(), 'start'], async (get, _, url) => {
+    assert.equal(await get(), 1)
+    assert.match(await (await fetch(`${url}/cart`)).text(), /<output>2<\/output>/)
+    assert.equal(await get(), 3)
+  })
 })
 
 if (IS_EXTENDED) {
