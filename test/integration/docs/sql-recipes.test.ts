@@ -71,7 +71,7 @@ test('the accounts', { skip: WITHOUT_POSTGRES }, async (t) => {
       accounts.get('eve').update({ email: 'ada@example.org' }),
     ]
     await Promise.all([
-      assert.rejects(refused, { name: 'RequestFailed', message: /emails_email_key/ }),
+      assert.rejects(refused, (error) => Object(error).cause.data.sqlState === '23505'),
       ...accepted,
     ])
     assert.deepEqual(await accounts.get('ada').update({}), { plan: 'paid', email: 'new@example.org' })
