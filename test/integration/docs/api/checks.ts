@@ -8,8 +8,8 @@ function signaturesOf(text: string): string[] {
 
 /** The names that a signature introduces: its type parameters, and those of mapped types. */
 function typeParametersOf(signature: string): string[] {
-  const [, list = ''] = /^(?:\w+ )?\w+<(.*?)>(?:\(| =|$)/m.exec(signature) ?? []
-  const declared = [...list.matchAll(/(?:^|, )(?:const )?(\w+)/g), ...signature.matchAll(/\[(\w+) in /g)]
+  const [, list = ''] = /^(?:\w+ )?\w+<(.*?|\n[^(]*?\n)>(?:\(| =|$)/m.exec(signature) ?? []
+  const declared = [...list.matchAll(/(?:^\s*|,\s+)(?:const )?(\w+)/g), ...signature.matchAll(/\[(\w+) in /g)]
   return declared.map(([, name]) => name)
 }
 

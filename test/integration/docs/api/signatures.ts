@@ -28,6 +28,8 @@ const STAND_INS: Readonly<Record<string, (typeArguments: string[]) => string>> =
   Single: () => 'Result',
   ResultOf: () => 'Result',
   PartOf: () => 'Part',
+  NameOf: ([table]) => `keyof ${table}`,
+  Converted: () => 'object',
   Sent: ([value, options]) => `value: ${value},\n    options?: ${options},`,
   Answer: ([value]) => `${value} | undefined | Promise<${value} | undefined>`,
 }
