@@ -2,7 +2,14 @@
 import assert from 'node:assert/strict'
 import { describe, type TestContext, test } from 'node:test'
 import type { ClusterOptions } from 'folkmoot'
-import { type SimulatedProcess, type Simulation, type SimulationOptions, simulate } from 'folkmoot/simulator'
+import { objects } from 'folkmoot/objects'
+import {
+  memoryStorage,
+  type SimulatedProcess,
+  type Simulation,
+  type SimulationOptions,
+  simulate,
+} from 'folkmoot/simulator'
 import { diagnose } from '../../src/agent/commands/doctor.ts'
 
 const [KEY, OTHER] = [1, 2].map((byte) => Buffer.alloc(32, byte))
@@ -300,4 +307,30 @@ describe('names', () => {
     assert.match(found, new RegExp(`problem ${two.name}: inbound UDP from it is blocked`))
     assert.match(found, /problem keys: .*2\/3/)
   })
+})
+
+test('names only the storage in a long outage, and a method that hangs meanwhile', async (t) => {
+  const sim = await start(t, { nodes: 1 })
+  const [node] = sim.nodes
+  const storage = memoryStorage()
+  const carts = objects(node.cluster, 'carts', {
+    storage,
+    initial: { items: 0 },
+    methods: { add: (cart) => ++cart.items, hang: () => new Promise(() => undefined) },
+  })
+  const fail = (call: Promise<unknown>) => sim.settled(assert.rejects(call, { reason: 'timeout' }))
+  for (const key of ['ada', '민수']) await sim.settled(carts.get(key).add())
+  storage.isDown = true
+  await fail(Promise.all(['ada', '민수'].map((key) => carts.get(key).add())))
+  await sim.advance('3m')
+  assert.match(await doctor(sim, node), /^problem objects: kind "carts": the storage cannot be used: .*$/)
+
+  storage.isDown = false
+  await sim.advance('5s')
+  await sim.settled(carts.get('ada').add())
+  await fail(carts.get('지우').hang())
+  storage.isDown = true
+  await fail(carts.get('ada').add())
+  await sim.advance('3m')
+  assert.match(await doctor(sim, node), /storage cannot be used: .*\n.*a call of "지우" has not ended.*$/)
 })

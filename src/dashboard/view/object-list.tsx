@@ -58,7 +58,7 @@ function KindRows({ kind }: { kind: KindRecord }) {
         </th>
         {COUNTS.map(([count, label]) => (
           <td key={count} data-label={label} data-alarming={isAlarming(kind, count)}>
-            {kind.isHolder || count === 'holders' ? kind[count].toLocaleString() : '–'}
+            {countText(kind, count)}
           </td>
         ))}
       </tr>
@@ -73,6 +73,18 @@ function KindRows({ kind }: { kind: KindRecord }) {
   )
 }
 
+function countText(kind: KindRecord, count: Count): string {
+  if (count === 'holders' && isStarting(kind)) return 'not known yet'
+  return kind.isHolder || count === 'holders' || kind[count] > 0 ? kind[count].toLocaleString() : '–'
+}
+
+/** Once the holders are known, their absence is a trouble. */
+function isStarting({ holders, trouble }: KindRecord): boolean {
+  return holders === 0 && trouble === null
+}
+
 function isAlarming(kind: KindRecord, count: Count): boolean {
-  return count === 'holders' ? kind.holders === 0 : ALARMING_COUNTS.includes(count) && kind[count] > 0
+  return count === 'holders'
+    ? kind.holders === 0 && !isStarting(kind)
+    : ALARMING_COUNTS.includes(count) && kind[count] > 0
 }

@@ -5,6 +5,8 @@ import { objects } from 'folkmoot/objects'
 import { postgres } from 'folkmoot/postgres'
 import pg from 'pg'
 import { diagnose } from '../../../src/agent/commands/doctor.ts'
+import { INTERNALS } from '../../../src/cluster/internals.ts'
+import { ClusterWatch } from '../../../src/dashboard/cluster-watch.ts'
 import { deferred } from '../../../src/util/deferred.ts'
 import { eventually } from '../../support/eventually.ts'
 import { tolerantMember } from '../../support/members.ts'
@@ -26,6 +28,7 @@ test('shows each kind with its counts, and without keys', async (t) => {
   objects(cluster, 'documents')
   for (const key of ['secret one', 'secret two']) await rooms.request(key)
   const none = { kept: 0, waiting: 0, hung: 0, unsaved: 0, failedWrites: 0, overdueAlarms: 0 }
+  await eventually('both kinds are known', async () => JSON.stringify(await listed()).includes(NO_HOLDER))
   assert.deepEqual(await listed(), {
     kinds: [
       { name: 'documents', isHolder: false, holders: 0, open: 0, ...none, trouble: NO_HOLDER },
@@ -51,6 +54,27 @@ test('shows each kind with its counts, and without keys', async (t) => {
     assert.doesNotMatch(await page.content(), /secret/)
     server.fail(502)
     await table.getByText(/^Last known objects, \d+ s old/).waitFor()
+  })
+})
+
+test('reports no missing holder before the holders are known', async (t) => {
+  const cluster = await tolerantMember(t)
+  const watch = new ClusterWatch(cluster, false)
+  const troubles = () => watch.objectKinds().map(({ trouble }) => trouble)
+  objects(cluster, 'documents')
+  objects(cluster, 'rooms', { initial: { users: 0 }, methods: { enter: (room) => ++room.users } })
+  assert.deepEqual(troubles(), [null, null])
+  const [[, documents]] = cluster[INTERNALS].objectHooks.kinds
+  assert.deepEqual(await documents.findings(), [{ level: 'warning', text: 'its holders are not known yet' }])
+  await eventually('the missing holder', () => troubles()[0] === NO_HOLDER)
+
+  await t.test('on the page', { skip: withoutBrowser }, async (t) => {
+    const sim = simulateIncident()
+    sim.kinds.clear()
+    sim.kinds.set('carts', { summary: () => ({ ...HEALTHY_KIND, holders: 0, isStarting: true }) })
+    const table = (await open(t, (await serve(t, sim.cluster)).url)).getByRole('region', { name: 'Objects' })
+    await table.getByText('not known yet').waitFor()
+    assert.equal(await table.locator('.problem, [data-alarming=true]').count(), 0)
   })
 })
 
@@ -106,6 +130,8 @@ test('names only the storage while PostgreSQL is down, on the page and in doctor
 
   await database.crash()
   for (const key of keys) await assert.rejects(carts.get(key, { timeout: 500 }).add(), { reason: 'timeout' })
+  // The first call has run, and still waits for its write.
+  const calls = Array.from({ length: 24 }, (_, i) => carts.get(`new ${i}`, { timeout: 300_000 }).add())
   // Once this later call counts as hung, the earlier ones have waited long enough.
   const release = deferred<void>()
   cluster.subscribe('render', () => release.promise, { concurrency: 1 })
@@ -114,6 +140,7 @@ test('names only the storage while PostgreSQL is down, on the page and in doctor
   await jobs.getByText('1 of 1 place').waitFor({ timeout: 120_000 })
   assert.deepEqual(await jobs.getByRole('rowheader').allTextContents(), ['render'])
   assert.deepEqual(await page.locator('#objects .problem').allTextContents(), ['The storage is unavailable'])
+  await page.locator('#objects [data-label=Waiting]', { hasText: /^25$/ }).waitFor()
   const findings = (await diagnose(cluster, Date.now)).map(({ about, text }) => `${about}: ${text}`)
   const aboutCarts = findings.filter((text) => text.includes('carts')).join('\n')
   assert.match(aboutCarts, /^objects: kind "carts": the storage cannot be used: .*$/)
@@ -122,5 +149,7 @@ test('names only the storage while PostgreSQL is down, on the page and in doctor
 
   release.resolve()
   await database.restart()
+  await Promise.all(calls)
   await page.locator('#objects .problem').waitFor({ state: 'detached' })
+  await page.locator('#objects [data-label=Waiting]', { hasText: /^0$/ }).waitFor()
 })
