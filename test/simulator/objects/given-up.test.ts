@@ -38,7 +38,7 @@ async function startRooms(t: TestContext) {
   }
   const app = await startApplication(t, 2, (cluster, name) =>
     name === 'n1'
-      ? objects<Objects<typeof holder.methods>>(cluster, 'rooms')
+      ? objects<Objects<typeof holder.methods>>(cluster, 'rooms', { idempotent: ['enter'] })
       : objects(cluster, 'rooms', holder),
   )
   return { ...app, storage, delays, runs, rooms: app.of(app.sim.nodes[0]) }
