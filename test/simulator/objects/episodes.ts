@@ -2,7 +2,7 @@
 import type { SimulatedProcess } from 'folkmoot/simulator'
 import type { ConfirmedCall } from '../../support/objects/judge.ts'
 import { kindOf } from '../../support/objects/lists.ts'
-import { LOG_KEYS, TIMER_KEYS } from './logs.ts'
+import { LEDGER_KEYS, LOG_KEYS, TIMER_KEYS } from './logs.ts'
 import type { Service } from './service.ts'
 import { SimulatedShare } from './share/share.ts'
 
@@ -36,7 +36,8 @@ async function withFault(service: Service, fault: Fault, play: () => Promise<voi
   const { losers = [], maySplit = false, crashed, survives = () => false, mayBeLost = () => false } = fault
   const { judge, sim, logs, lastId, pendingIds } = service
   const startedAt = sim.now
-  const wasSaved = callsIn(service.database)
+  const wasInDatabase = callsIn(service.database)
+  const wasSaved: Calls = (call) => isStored(call.key) || wasInDatabase(call)
   const ended = crashed === undefined ? losers : [crashed]
   const others = service.holders.map((node) => service.idOf(node)).filter((id) => !ended.includes(id))
   const heldByOthers = new Set(others.flatMap((id) => judge.keysOf(id)))
@@ -220,11 +221,15 @@ export const EPISODES: Readonly<Record<string, (service: Service) => Promise<voi
   },
   async crash(service) {
     const [node] = service.pick(1)
+    service.logs.mustRepeat = true
+    service.callEachKey()
+    await service.sim.advance(service.random.below(100))
     await withFault(service, { losers: [service.idOf(node)] }, async () => {
       service.crash(node)
       await service.sim.advance(service.random.below(3_000))
       await node.restart()
     })
+    service.logs.mustRepeat = false
   },
   /** An instance finds no seed, and serves its own calls alone. */
   async 'late starter'(service) {
@@ -297,7 +302,7 @@ export const EPISODES: Readonly<Record<string, (service: Service) => Promise<voi
       sim.partition(minority)
       await untilFailed(service, minority[0])
       await sim.advance('8s')
-      service.hotKeys = [LOG_KEYS, TIMER_KEYS].flatMap((keys) => keys.find(isStored) ?? [])
+      service.hotKeys = [LOG_KEYS, TIMER_KEYS, LEDGER_KEYS].flatMap((keys) => keys.find(isStored) ?? [])
       service.isQuiet = false
       logs.storage.delay = 20 + random.below(80)
       for (const responseLoss of [0.2, 0]) {
@@ -361,12 +366,14 @@ export const EPISODES: Readonly<Record<string, (service: Service) => Promise<voi
     })
   },
   async 'lost responses'(service) {
-    const { storage } = service.logs
+    const { logs } = service
+    logs.mustRepeat = true
     await withSickStorage(service, async () => {
-      storage.responseLoss = 0.3
+      logs.storage.responseLoss = 0.3
       await replace(service, service.pick(1))
       await service.sim.advance('5s')
-      storage.responseLoss = 0
+      logs.storage.responseLoss = 0
     })
+    logs.mustRepeat = false
   },
 }

@@ -24,6 +24,7 @@ test(`keeps the guarantees of objects over ${SEEDS} seeds`, async (t) => {
     ...['idle', 'moving', 'shutdown', 'duplicate'].map((reason) => `closed as ${reason}`),
     ...['write', 'read', 'forget', 'call stale', 'call unknown'].map((what) => `stored ${what}`),
     ...['alarms', 'alarms that threw', 'results of watches', 'started alone', 'short split'],
+    'declared calls repeated',
   ]
   if (SEEDS >= EPISODE_NAMES.length)
     assert.deepEqual(

@@ -1,6 +1,7 @@
 /**
  * The campaign's kinds with `initial` and `methods`: `plain` in memory, and `stored` with a storage. Their logs
  * get writes, reads, errors, streams and watches. Their timers get only alarms, so that nothing else opens them.
+ * Their ledgers get calls of a method that is declared as idempotent, and of the same one that is not.
  */
 import type { Cluster } from 'folkmoot'
 import { type Objects, objects } from 'folkmoot/objects'
@@ -14,12 +15,13 @@ import {
   outcomeOf,
   type RecordedCall,
 } from '../../support/objects/linearizability.ts'
-import { kindOf } from '../../support/objects/lists.ts'
+import { kindOf, sleep } from '../../support/objects/lists.ts'
 
 const LOG_KINDS = ['plain', 'stored'] as const
 const keysOf = (noun: string, count: number): string[] =>
   Array.from({ length: 2 * count }, (_, i) => `${LOG_KINDS[i % 2]} ${noun} ${i}`)
-export const LOG_KEYS = keysOf('일지', 4)
+export const LEDGER_KEYS = keysOf('장부', 2)
+export const LOG_KEYS = [...keysOf('일지', 4), ...LEDGER_KEYS]
 export const TIMER_KEYS = keysOf('timer', 4)
 const WATCHED_KEYS = LOG_KEYS.slice(0, 4)
 /** Long enough for an alarm to cross a deploy or a fault. */
@@ -28,18 +30,38 @@ const MAX_ALARM_DELAY_MS = 8_000
 const MAX_ALARM_WAIT = '15s'
 /** Far less than the time after which a watch reads without a notice. */
 const MAX_WATCH_WAIT = '5s'
+/** A crash then meets a running call of a ledger in most episodes. */
+const MAX_BOOKING_MS = 400
 
 interface State extends Log {
   reminders: { id: number; at: Date }[]
 }
 
 const INITIAL: State = { ...LOG.initial, reminders: [] }
-const METHODS = {
-  ...LOG.methods,
-  remind: ({ reminders }: State, id: number, at: Date): number => reminders.push({ id, at }),
+const IDEMPOTENT = ['book'] as const
+
+function methodsOf(judge: Judge) {
+  /** Returns the position of the ID. */
+  const enter = async ({ writes }: State, id: number, isDeclared: boolean): Promise<number> => {
+    judge.onRun(id, isDeclared)
+    await sleep(Math.random() ** 2 * MAX_BOOKING_MS)
+    return writes.includes(id) ? writes.indexOf(id) : writes.push(id) - 1
+  }
+  return {
+    ...LOG.methods,
+    remind: ({ reminders }: State, id: number, at: Date): number => reminders.push({ id, at }),
+    book: (state: State, id: number) => enter(state, id, true),
+    tip: (state: State, id: number) => enter(state, id, false),
+  }
 }
 
-export type LogKinds = (key: string) => Objects<typeof METHODS>
+type LogKind = Objects<ReturnType<typeof methodsOf>>
+export type LogKinds = (key: string) => LogKind
+
+/** Whether the history of linearizable calls judges this key. `Judge` has the others. */
+export function hasHistory(key: string): boolean {
+  return kindOf(key) === 'stored' && !LEDGER_KEYS.includes(key)
+}
 
 export class Logs {
   readonly storage = memoryStorage()
@@ -47,6 +69,8 @@ export class Logs {
   mayLose = false
   /** Whether the calls of the stored kind may fail, while no other may. */
   isStorageSick = false
+  /** Whether declared calls must come through the current fault, which fails others. */
+  mustRepeat = false
   readonly #judge: Judge
   readonly #history = new CallHistory()
   /** The last result of each watch. */
@@ -62,12 +86,13 @@ export class Logs {
   open(cluster: Cluster, idleTimeout?: number): LogKinds {
     const [plain, stored] = LOG_KINDS.map((kind) =>
       idleTimeout === undefined
-        ? objects<Objects<typeof METHODS>>(cluster, kind)
+        ? objects<LogKind>(cluster, kind, { idempotent: IDEMPOTENT })
         : objects(cluster, kind, {
             storage: kind === 'stored' ? this.storage : undefined,
             idleTimeout,
             initial: INITIAL,
-            methods: METHODS,
+            methods: methodsOf(this.#judge),
+            idempotent: IDEMPOTENT,
             alarmAt: ({ reminders }) => Math.min(...reminders.map(({ at }) => at.getTime())),
             alarm: this.#alarm(),
           }),
@@ -79,6 +104,7 @@ export class Logs {
   async call(kinds: LogKinds, key: string, id: number): Promise<void> {
     try {
       if (TIMER_KEYS.includes(key)) await this.#remind(kinds, key, id)
+      else if (LEDGER_KEYS.includes(key)) await this.#callLedger(kinds, key, id)
       else if (kindOf(key) === 'plain') await this.#callPlain(kinds, key, id)
       else await this.#callStored(kinds, key)
     } catch (error) {
@@ -103,7 +129,7 @@ export class Logs {
 
   async read(kinds: LogKinds, key: string): Promise<readonly number[]> {
     const send = () => kinds(key).get(key).read()
-    if (kindOf(key) === 'plain') return send()
+    if (!hasHistory(key)) return send()
     const { call, error } = await this.#history.record(key, 'read', send)
     if (typeof call.outcome === 'string') throw error
     return call.outcome
@@ -147,6 +173,22 @@ export class Logs {
     const at = new Date(Date.now() + (id % 4 === 1 ? 0 : Math.random() * MAX_ALARM_DELAY_MS))
     await kinds(key).get(key).remind(id, at)
     this.#judge.onAlarmSet(id, key, at.getTime())
+  }
+
+  async #callLedger(kinds: LogKinds, key: string, id: number): Promise<void> {
+    const judge = this.#judge
+    const method = Math.random() < 0.7 ? 'book' : 'tip'
+    try {
+      judge.onConfirmed({ id, key, position: await kinds(key).get(key)[method](id), process: '' })
+    } catch (error) {
+      const { message, mayHaveRun } = Object(error)
+      if (mayHaveRun === false) judge.onNotRun(id)
+      if (!`${message}`.includes(method)) judge.break('a failed call names its method', `${error}`)
+      if (method === 'tip') throw error
+      if (this.mustRepeat) judge.break('a declared call outlasts one fault', `${key}: ${error}`)
+      // An earlier attempt may have been stored, even if the last one was stale.
+      judge.onFailed(id, `${key}: ${error}`, mayHaveRun, this.isStorageSick && kindOf(key) === 'stored')
+    }
   }
 
   async #callPlain(kinds: LogKinds, key: string, id: number): Promise<void> {

@@ -5,8 +5,8 @@ import { runOutsideProcesses } from '../../../src/simulator/process/simulation.t
 import { deferred } from '../../../src/util/deferred.ts'
 import { SeededRandom } from '../../../src/util/random.ts'
 import { Judge, ObjectRuleBroken } from '../../support/objects/judge.ts'
-import { keysOf, kindOf, openKinds, READ, STREAM, sleep } from '../../support/objects/lists.ts'
-import { LOG_KEYS, type LogKinds, Logs, TIMER_KEYS } from './logs.ts'
+import { keysOf, openKinds, READ, STREAM, sleep } from '../../support/objects/lists.ts'
+import { hasHistory, LOG_KEYS, type LogKinds, Logs, TIMER_KEYS } from './logs.ts'
 
 const LIST_KEYS = keysOf(8)
 const IDLE_TIMEOUT_MS = 2_000
@@ -163,7 +163,7 @@ export class Service {
     const lists = await this.read([...LIST_KEYS, ...LOG_KEYS], 'each key responds after a fault')
     await this.logs.audit(this.sim, lists)
     // The history of a stored key has IDs of its own.
-    judgeLists(new Map([...lists].filter(([key]) => kindOf(key) !== 'stored')))
+    judgeLists(new Map([...lists].filter(([key]) => !hasHistory(key))))
     this.logs.mayLose = false
     this.isQuiet = false
   }
