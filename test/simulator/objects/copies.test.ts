@@ -105,7 +105,8 @@ for (const mode of MODES)
           initial: { count: 0 },
           methods: {
             add: (room) => ++room.count,
-            view: ({ count }, words: string[]) => ({ count, words }),
+            // Each read uses up its argument.
+            view: ({ count }, words: string[]) => ({ count, words: words.splice(0) }),
             async *repeat(_, words: string[]) {
               for (; words.length < 3; words.push('또')) yield words
             },
@@ -117,7 +118,7 @@ for (const mode of MODES)
       const watches = [rooms.watch('방').view(words), rooms.watch('방').view(words)]
       const stream = rooms.stream('방').repeat(words)
       words.push('later')
-      for (const count of [0, 1]) {
+      for (const count of [0, 1, 2]) {
         const reads = await sim.settled(Promise.all(watches.map((watch) => watch.next())))
         for (const { value } of reads) {
           assert.deepEqual(value, { count, words: ['안녕'] })

@@ -142,3 +142,34 @@ test('a stream and a watch that end while their object opens start nothing, and 
   assert.deepEqual(runs, [])
   assert.equal(await scene.metric('objects.open'), 0)
 })
+
+test('the method of a watch that has ended stops running after the next change', async (t) => {
+  let reads = 0
+  const { sim, of } = await startApplication(t, 2, (cluster) =>
+    objects(cluster, 'rooms', {
+      initial: { count: 0 },
+      methods: {
+        add: (room) => ++room.count,
+        read({ count }) {
+          reads += 1
+          return count
+        },
+      },
+    }),
+  )
+  const rooms = sim.nodes.map(of)
+  const change = async (): Promise<void> => {
+    await sim.settled(rooms[0].get('방').add())
+    await sim.advance(100)
+  }
+  const watches = rooms.map((kind) => kind.watch('방').read())
+  for (const count of [0, 1, 2]) {
+    for (const watch of watches) assert.equal((await sim.settled(watch.next())).value, count)
+    await change()
+  }
+  for (const watch of watches) await watch.return?.()
+  await change()
+  reads = 0
+  for (let i = 0; i < 5; i++) await change()
+  assert.equal(reads, 0)
+})
