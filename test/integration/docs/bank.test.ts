@@ -64,6 +64,15 @@ test('refuses an invalid order before it debits anything', async (t) => {
   assert.deepEqual(await balances(), [100, 0])
 })
 
+test('makes a repeated booking once, and repeats its first result', async (t) => {
+  const { book, balances } = await openBank(t)
+  const both = async () => [await book('민지', 'small', -60), await book('민지', 'large', -500)]
+  assert.deepEqual(await both(), [true, false])
+  await book('민지', 'salary', 1_000)
+  assert.deepEqual(await both(), [true, false])
+  assert.deepEqual(await balances(), [1_040, 0])
+})
+
 test('repeats the first outcome of an ID for a day, and then forgets its IDs', async (t) => {
   const { transfer, balances, book, stopFor, stateOf } = await openBank(t)
   const both = async () => [await transfer('small', {}), await transfer('large', { cents: 500 })]
