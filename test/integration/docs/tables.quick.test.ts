@@ -4,7 +4,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { SETTINGS } from '../../../src/agent/config/settings.ts'
-import { STALE_CODE, UNCONFIRMED_CODE } from '../../../src/objects/errors.ts'
+import { NEWER_CODE, STALE_CODE, UNCONFIRMED_CODE } from '../../../src/objects/errors.ts'
 import { BOUNDS, LAN, type Numbers, PROFILES } from '../../../src/options/defaults.ts'
 import { validateOptions } from '../../../src/options/options.ts'
 import { METRIC_HELP } from '../../../src/util/metric-names.ts'
@@ -46,7 +46,7 @@ test('lists exactly the errors that the sources create', () => {
       ([, code]) => code,
     ),
   )
-  made.push(STALE_CODE, UNCONFIRMED_CODE)
+  made.push(NEWER_CODE, STALE_CODE, UNCONFIRMED_CODE)
   const documented = rowsOf(textOf('docs/reference/errors.md')).flatMap(([codes]) =>
     [...codes.matchAll(/`(ERR_[A-Z_]+)`/g)].map(([, code]) => code),
   )
@@ -95,8 +95,15 @@ test('names only existing files in docs/CONTRIBUTING.md', () => {
   const text = textOf('docs/CONTRIBUTING.md')
   const files = [...text.matchAll(/`([\w./-]+(?:\/|\.ts|\.md|\.json))`/g)].map(([, file]) => file)
   assert.ok(files.length > 20, 'the page is read')
+  const tests = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })
+    .filter((file) => file.endsWith('.test.ts'))
+    .map((file) => file.replaceAll('\\', '/'))
+  // Such a name is an argument of `npm test`.
+  const selectsTests = (part: string) => part.endsWith('/') && tests.some((file) => file.includes(part))
   assert.deepEqual(
-    files.filter((file) => !existsSync(join(root, 'src', file)) && !existsSync(join(root, file))),
+    files.filter(
+      (file) => !existsSync(join(root, 'src', file)) && !existsSync(join(root, file)) && !selectsTests(file),
+    ),
     [],
   )
 })
