@@ -57,8 +57,10 @@ export function unsendableOf(content: Closed | undefined): string | undefined {
   return content?.name === 'kept' && typeof content.state !== 'string' ? content.state.problem : undefined
 }
 
+/** One character beyond Latin-1 makes V8 use two bytes for each character of a string. */
 export function keptBytesOf(content: Closed | undefined): number {
-  return content?.name === 'kept' && typeof content.state === 'string' ? content.state.length : 0
+  if (content?.name !== 'kept' || typeof content.state !== 'string') return 0
+  return content.state.length * (/[\u0100-\uffff]/.test(content.state) ? 2 : 1)
 }
 
 export class Slot<Live> {
