@@ -8,16 +8,19 @@ import { importAlarms, startStored, type Timed, type TimedOptions, timedOptions 
 
 const HOUR_MS = 3_600_000
 
-test('a backlog runs in small groups, and delays no new alarm', async (t) => {
+test('a backlog runs at the pace of its service, and a new alarm does not wait for its end', async (t) => {
   const backlog = keysOf(4_000, 'old')
   const delays = new Map<string, number>()
   let [running, mostRunning] = [0, 0]
+  // The service ends one request every 5 ms, so the backlog takes 20 s.
+  let service: Promise<unknown> = Promise.resolve()
   const { scene, sim, storage, holders } = await startStored(t, 1, 0, {
     idleTimeout: 1_000,
     async alarm(timed) {
       delays.set(this.key, Date.now() - Number(timed.at))
       mostRunning = Math.max(mostRunning, ++running)
-      await sleep(500)
+      service = service.then(() => sleep(5))
+      await service
       running -= 1
       delete timed.at
     },
@@ -28,10 +31,12 @@ test('a backlog runs in small groups, and delays no new alarm', async (t) => {
   await scene.callAll(holders[0], ['open'], Date.now() + 1_000)
   await sim.until(() => delays.has('closed') && delays.has('open'))
   assert.ok(delays.size < backlog.length / 2)
+  // It waits for at most one group of the poll, which has 100 keys.
   for (const key of ['closed', 'open'])
-    assert.ok(Number(delays.get(key)) <= 100, `${key}: ${delays.get(key)}`)
+    assert.ok(Number(delays.get(key)) <= 500, `${key}: ${delays.get(key)}`)
   await sim.until(() => delays.size === backlog.length + 2, '30s')
-  assert.ok(mostRunning <= 102, `${mostRunning} ran at once`)
+  // The window has 128 places, plus the 200 alarms of a second.
+  assert.ok(mostRunning <= 330, `${mostRunning} ran at once`)
   assert.equal(await scene.metric('objects.alarms'), backlog.length + 2)
 })
 

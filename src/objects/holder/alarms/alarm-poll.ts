@@ -2,8 +2,8 @@
  * Finds the stored alarms that are due soon, so that their owners open those keys. Later alarms cost nothing
  * but their rows. All kinds of a process with the same storage share one poll.
  *
- * Recent alarms and the backlog are read separately, and the backlog runs in small groups. So a backlog, as
- * after a restart of everything, neither starves new alarms nor floods the process.
+ * Recent alarms and the backlog are read separately, and the backlog opens in small groups, each when the
+ * last has begun. So a backlog, as after a restart of everything, neither starves new alarms nor floods the process.
  */
 import type { Clock } from '../../../cluster/object-hooks.ts'
 import { messageOf } from '../../../util/error-text.ts'
