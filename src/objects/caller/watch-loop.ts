@@ -4,7 +4,7 @@ import { type Deferred, deferred } from '../../util/deferred.ts'
 import { decode } from '../values/decoding.ts'
 
 export class WatchLoop implements Source {
-  readonly #join: (watcher: WatchLoop) => () => void
+  readonly #join: (loop: WatchLoop) => () => void
   #leave: (() => void) | undefined
   /** Encoded, so that each loop gets a copy of its own. */
   #latest: string | undefined
@@ -14,7 +14,7 @@ export class WatchLoop implements Source {
   #changed: Deferred<void> | undefined
 
   /** `join` is called at the first read. It can throw, and returns a function that undoes it. */
-  constructor(join: (watcher: WatchLoop) => () => void) {
+  constructor(join: (loop: WatchLoop) => () => void) {
     this.#join = join
   }
 
