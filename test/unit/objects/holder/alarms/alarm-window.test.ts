@@ -44,3 +44,22 @@ test('goes on after a whole second without progress', () => {
   window.tick()
   assert.equal(fill(window).length, 256)
 })
+
+test('counts no alarm as ended in its first second, or while others end', () => {
+  const window = new AlarmWindow()
+  window.tick()
+  const first = fill(window)
+  window.tick()
+  assert.equal(window.hasRoom, false)
+  window.end(first[0])
+  window.tick()
+  assert.equal(fill(window).length, 2)
+})
+
+test('has no limit once it is lifted', () => {
+  const window = new AlarmWindow()
+  fill(window)
+  window.lift()
+  for (let i = 0; i < 10_000; i++) window.begin()
+  assert.equal(window.hasRoom, true)
+})
