@@ -5,7 +5,7 @@ import { AlarmWindow } from '../../../../../src/objects/holder/alarms/alarm-wind
 /** Begins all alarms that have room, and returns their numbers. */
 function fill(window: AlarmWindow): number[] {
   const numbers: number[] = []
-  while (window.hasRoom) numbers.push(window.begin())
+  while (window.hasRoom) assert.ok(numbers.push(window.begin()) < 1_000, 'the window never fills')
   return numbers
 }
 
