@@ -13,19 +13,22 @@ export interface StateSize {
   /** The encoding has at most so many bytes. */
   readonly maxBytes: number
   readonly nanCount: number
+  /** Whether a part is more than JSON, such as a Date. */
+  readonly hasTypes: boolean
 }
 
 export function measure(parts: readonly unknown[]): StateSize {
   const measurer = new Measurer(parts)
   measurer.add(0)
-  const { likelyLength, maxBytes, nanCount } = measurer
-  return { likelyLength, maxBytes, nanCount }
+  const { likelyLength, maxBytes, nanCount, hasTypes } = measurer
+  return { likelyLength, maxBytes, nanCount, hasTypes }
 }
 
 class Measurer {
   likelyLength = 0
   maxBytes: number = MAX_BYTES.fields
   nanCount = 0
+  hasTypes = false
   readonly #parts: readonly unknown[]
   #at = 0
 
@@ -43,6 +46,7 @@ class Measurer {
       typeof part === 'number' ? (part | 0) === part : typeof part === 'boolean' || part === null
     this.maxBytes += isShort ? MAX_BYTES.integer : MAX_BYTES.number
     if (isShort || Number.isFinite(part)) return
+    this.hasTypes = true
     this.maxBytes += MAX_BYTES.annotation + pathBytes
     if (typeof part === 'bigint') this.#addText(String(part))
     else if (Number.isNaN(part)) this.nanCount += 1
@@ -62,6 +66,7 @@ class Measurer {
     // Any object can be listed as shared. One that is more than JSON is also listed with its type.
     this.maxBytes += MAX_BYTES.integer + pathBytes
     if (!isJson) this.maxBytes += 2 * MAX_BYTES.annotation + pathBytes
+    this.hasTypes ||= !isJson
     while (parts[this.#at] !== END) {
       const key = hasKeys ? parts[this.#at++] : undefined
       if (typeof key === 'string') this.#addText(key)

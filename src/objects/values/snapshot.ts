@@ -22,43 +22,57 @@ import {
 
 /** An entry of the list stands for at least one byte of JSON, and no state has half as many bytes. */
 const MAX_PARTS = 2 * MAX_VALUES
+/** Bytes are listed as texts. A much longer one would get new pages of memory at each comparison. */
+const BYTES_PER_PART = 2 ** 15
 
 export class StateSnapshot {
-  static readonly EMPTY = new StateSnapshot([])
+  static readonly EMPTY = new StateSnapshot([], true)
   readonly #parts: readonly unknown[]
+  /** Undefined until it is needed. */
+  #isTree: boolean | undefined
 
-  private constructor(parts: readonly unknown[]) {
+  private constructor(parts: readonly unknown[], isTree: true | undefined) {
     this.#parts = parts
+    this.#isTree = isTree
   }
 
   /** Returns this snapshot if the state has the same objects and values. Throws InvalidArgument as `encode()` does. */
   after(state: unknown): StateSnapshot {
     const recorder = new Recorder(this.#parts)
-    if (recorder.add(state, 0)) return recorder.hasChanged ? new StateSnapshot(recorder.end()) : this
-    // The encoding names the part that it refuses.
-    encode('state', state, STATE_RULES)
-    throw new InvalidArgument(`state is too large: it has over ${MAX_PARTS} parts`)
-  }
-
-  isOf(state: unknown): boolean {
-    const recorder = new Recorder(this.#parts)
-    return recorder.add(state, 0) && !recorder.hasChanged
+    if (!recorder.add(state, 0)) {
+      // The encoding names the part that it refuses.
+      encode('state', state, STATE_RULES)
+      throw new InvalidArgument(`state is too large: it has over ${MAX_PARTS} parts`)
+    }
+    if (!recorder.hasChanged) return this
+    return new StateSnapshot(recorder.end(), this.#isTree && !recorder.hasMovedObjects ? true : undefined)
   }
 
   /** Whether both have the same encoding. `items = items.filter()` can replace an object by an equal one. */
   equals(other: StateSnapshot): boolean {
     const [parts, others] = [this.#parts, other.#parts]
     if (parts.length !== others.length) return false
-    for (let i = 0; i < parts.length; i++)
-      if (!isSame(parts[i], others[i]) && !(isObject(parts[i]) && isObject(others[i]))) return false
-    // The same places must share an object.
-    const pairs = new Map<object, unknown>()
-    for (const [i, part] of parts.entries()) {
-      if (!isObject(part)) continue
-      if ((pairs.get(part) ?? others[i]) !== others[i]) return false
-      pairs.set(part, others[i])
+    const [successors, predecessors] = [new Map<unknown, unknown>(), new Map<unknown, unknown>()]
+    for (let i = 0; i < parts.length; i++) {
+      if (isSame(parts[i], others[i])) continue
+      if (!isObject(parts[i]) || !isObject(others[i])) return false
+      successors.set(parts[i], others[i])
+      predecessors.set(others[i], parts[i])
     }
-    return new Set(pairs.values()).size === pairs.size
+    // The same places must share an object.
+    return parts.every(
+      (part, i) =>
+        !isObject(part) ||
+        ((successors.get(part) ?? part) === others[i] && (predecessors.get(others[i]) ?? others[i]) === part),
+    )
+  }
+
+  /** Whether no object occurs twice. */
+  isTree(): boolean {
+    if (this.#isTree !== undefined) return this.#isTree
+    const objects = this.#parts.filter(isObject)
+    this.#isTree = new Set(objects).size === objects.length
+    return this.#isTree
   }
 
   measure(): StateSize {
@@ -85,6 +99,8 @@ export class StateSnapshot {
 
 /** Follows the former list, and copies it at the first difference. */
 class Recorder {
+  /** Whether an object stands where the former list does not have it. */
+  hasMovedObjects = false
   readonly #former: readonly unknown[]
   #changed: unknown[] | undefined
   #at = 0
@@ -99,21 +115,25 @@ class Recorder {
 
   /** Returns false for a value that cannot be encoded. */
   add(value: unknown, depth: number): boolean {
-    const isKnown = this.#put(value)
-    if (typeof value !== 'object') return typeof value !== 'function' && typeof value !== 'symbol'
-    if (value === null) return true
-    if (depth === MAX_DEPTH || this.#at > MAX_PARTS) return false
-    const mark = isKnown ? this.#former[this.#at] : markOf(value)
-    this.#put(mark)
-    const isValid = this.#addParts(value, mark, depth + 1)
-    this.#put(END)
-    return isValid
+    if (isObject(value)) return this.#addObject(value, depth)
+    return this.#put(value) || (typeof value !== 'function' && typeof value !== 'symbol')
   }
 
   /** The new list. One that has grown is copied, since it has spare room. */
   end(): readonly unknown[] {
     const parts = this.#changed ?? this.#former
     return this.#at === this.#former.length ? parts : parts.slice(0, this.#at)
+  }
+
+  #addObject(value: object, depth: number): boolean {
+    const isKnown = this.#put(value)
+    if (depth === MAX_DEPTH || this.#at > MAX_PARTS) return false
+    if (!isKnown) this.hasMovedObjects = true
+    const mark = isKnown ? this.#former[this.#at] : markOf(value)
+    this.#put(mark)
+    const isValid = this.#addParts(value, mark, depth + 1)
+    this.#put(END)
+    return isValid
   }
 
   #addParts(value: object, mark: unknown, depth: number): boolean {
@@ -133,8 +153,11 @@ class Recorder {
   #addRareParts(value: object, mark: unknown, depth: number): boolean {
     if (is<Date>(value, mark === DATE))
       return !Number.isNaN(value.getTime()) && this.add(value.getTime(), depth)
-    if (is<Uint8Array>(value, mark === BUFFER || mark === BYTES))
-      return this.add(textOfBytes(value, 'latin1'), depth)
+    if (is<Uint8Array>(value, mark === BUFFER || mark === BYTES)) {
+      for (let at = 0; at < value.length; at += BYTES_PER_PART)
+        this.#put(textOfBytes(value.subarray(at, at + BYTES_PER_PART), 'latin1'))
+      return true
+    }
     if (is<Set<unknown>>(value, mark === SET)) {
       for (const item of value) if (!this.add(item, depth)) return false
       return true
@@ -167,8 +190,8 @@ function objectOf(mark: unknown, items: unknown[]): object {
   if (mark === ARRAY) return items
   if (mark === SET) return new Set(items)
   if (mark === DATE) return new Date(Number(items[0]))
-  if (mark === BUFFER) return Buffer.from(String(items[0]), 'latin1')
-  if (mark === BYTES) return new Uint8Array(Buffer.from(String(items[0]), 'latin1'))
+  if (mark === BUFFER) return Buffer.from(items.join(''), 'latin1')
+  if (mark === BYTES) return new Uint8Array(Buffer.from(items.join(''), 'latin1'))
   const rows: [unknown, unknown][] = []
   for (let i = 0; i < items.length; i += 2) rows.push([items[i], items[i + 1]])
   if (mark === MAP) return new Map(rows)
