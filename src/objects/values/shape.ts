@@ -10,6 +10,7 @@ import { decode, restore } from './decoding.ts'
 import { encode, KEPT_RULES, STATE_RULES } from './encoding.ts'
 import { Notes, parseState, unpack } from './notes.ts'
 import { fill, type Outline, outlineOf, presumedOutline } from './outline.ts'
+import { partAt } from './paths.ts'
 
 export interface Migration {
   readonly from: unknown
@@ -22,9 +23,13 @@ export interface OpenedState {
   readonly isMigrated: boolean
 }
 
+interface Initial {
+  readonly encoded: string
+  readonly outline: Outline
+}
+
 interface Step {
-  /** The former `initial`, encoded. */
-  readonly from: string
+  readonly from: Initial
   readonly to: Migration['to']
   /** Of what `to` makes of `from`. A property that is missing there was added to `initial` later. */
   readonly outline: Outline
@@ -90,15 +95,19 @@ export class Shape {
     }
     const isMigrated = steps.length > 0
     if (this.#initial === undefined) return { state, notes: this.#notes, isMigrated }
-    const next = this.#fill(this.#checkType(state), met, this.#initial)
+    const next = this.#fill(this.#checkType(state), met, { encoded: this.#initial, outline: this.outline })
     // Most states can share their notes.
     const isUsual = JSON.stringify(next) === JSON.stringify(this.outline)
     return { state, notes: isUsual ? this.#notes : new Notes(this.#steps.length, next), isMigrated }
   }
 
-  #fill(state: unknown, met: Outline | undefined, encodedInitial: string): Outline {
-    const initial = decode(encodedInitial)
-    return fill(state, met ?? presumedOutline(state, this.outline, outlineOf(initial)), initial)
+  #fill(state: unknown, met: Outline | undefined, { encoded, outline }: Initial): Outline {
+    // Most states lack nothing, and need no copy of it.
+    let initial: unknown
+    return fill(state, met ?? presumedOutline(state, this.outline, outline), outline, (path) => {
+      initial ??= decode(encoded)
+      return partAt(initial, path)
+    })
   }
 
   #checkType(state: unknown): unknown {
@@ -120,7 +129,8 @@ export class Shape {
       }
     }
     const encoded = encode(`${name}.from`, from, rules)
-    return { from: encoded, to, outline: outlineOf(to(decode(encoded))) }
+    const example = decode(encoded)
+    return { from: { encoded, outline: outlineOf(example) }, to, outline: outlineOf(to(example)) }
   }
 }
 
