@@ -83,10 +83,10 @@ jobs:
         with:
           path: /var/cache/folkmoot
           key: tools-${{ hashFiles('test/support/released.ts', 'test/support/servers/*.sh', 'test/package/installations.ts', 'test/package/*/package-lock.json') }}
-      - run: bash .ci/run --full pool
+      - run: bash .ci/run --long pool
         if: github.event_name != 'schedule' && !inputs.release
       # The job `quick` has the remaining steps of a release run.
-      - run: bash .ci/run --release pool package compatibility
+      - run: bash .ci/run --release pool compatibility
         if: inputs.release
       - run: bash .ci/run --extended
         if: github.event_name == 'schedule'

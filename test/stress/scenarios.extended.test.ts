@@ -48,7 +48,7 @@ const SHORT_RUNS: Readonly<Record<string, ShortRun>> = {
   hostile: { seconds: 8 },
   fuzz: { seconds: 5 },
   calls: { seconds: 5 },
-  // One round. `service.full.test.ts` plays it without the network faults.
+  // One round. `service.long.test.ts` plays it without the network faults.
   service: { seconds: 2 },
   // Each kind of fault once, and a restart of each process.
   messages: { steps: STEP_NAMES.length },

@@ -1,4 +1,4 @@
-/** A gateway or a worker of `jobs.full.test.ts`, with a topic for each incident. */
+/** A gateway or a worker of `jobs.long.test.ts`, with a topic for each incident. */
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'

@@ -1,4 +1,4 @@
-/** Services that run jobs in virtual time, for `job-reports.full.test.ts`. */
+/** Services that run jobs in virtual time, for `job-reports.long.test.ts`. */
 import type { TestContext } from 'node:test'
 import type { Cluster, HandledMessage, Message, RequestAnyOptions } from 'folkmoot'
 import { type SimulatedProcess, simulate } from 'folkmoot/simulator'

@@ -1,4 +1,4 @@
-/** A member with a dashboard, for `page-truth.full.test.ts`. */
+/** A member with a dashboard, for `page-truth.long.test.ts`. */
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { setImmediate as nextTurn } from 'node:timers/promises'

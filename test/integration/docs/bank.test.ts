@@ -1,4 +1,4 @@
-/** The rules of "A transfer between two wallets" that need days, in virtual time. `bank.full.test.ts` has the faults. */
+/** The rules of "A transfer between two wallets" that need days, in virtual time. `bank.long.test.ts` has the faults. */
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { join } from 'node:path'

@@ -1,4 +1,4 @@
-/** A queue inside a handler causes a warning, and other late calls do not. `turns.full.test.ts` has handlers that compute. */
+/** A queue inside a handler causes a warning, and other late calls do not. `turns.long.test.ts` has handlers that compute. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { MessageHandler } from '../../../src/links/types.ts'

@@ -1,7 +1,7 @@
 /**
  * Installs and builds what the later stages share, so that no download runs beside a test or
  * counts toward its timeout. Prints the directory of each line of Node.js as `LINE DIRECTORY`.
- * Its argument is the last stage of the run: `standard`, `full`, `release` or `extended`.
+ * Its argument is the last stage of the run: `standard`, `full`, `long`, `release` or `extended`.
  */
 import { dirname } from 'node:path'
 import {

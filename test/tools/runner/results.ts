@@ -52,7 +52,7 @@ export function printSummary(results: readonly Result[]): void {
   printCosts(costs.slice(0, MAX_LISTED_FILES))
   const tooCostly = IS_EXTENDED ? [] : costs.filter(([file, seconds]) => isTooCostly(file, seconds))
   if (tooCostly.length > 0)
-    console.log('Above the limit of the stage standard. Consider the suffix .full.test.ts:')
+    console.log('Above the limit of the stage standard. Consider the suffix .long.test.ts:')
   printCosts(tooCostly)
   const skips = results.flatMap((result) => result.skips)
   for (const reason of new Set(skips)) console.log(`Skipped: ${reason}`)

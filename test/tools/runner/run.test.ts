@@ -42,6 +42,12 @@ test('selects a stage by the suffix, and a subject with its costly files', () =>
   assert.deepEqual(selectFiles(FILES, [], ['links/a']), [FILES[0]])
 })
 
+test('runs the stage long with its subject, but not with the stage full', () => {
+  const files = [...FILES, 'integration/links/f.long.test.ts']
+  assert.deepEqual(selectFiles(files, ['full'], []), [files[1]])
+  assert.deepEqual(selectFiles(files, [], ['links']), [files[5], files[1], files[2], files[4]])
+})
+
 test('keeps the files of the extended run out of the stages of a release run', () => {
   const files = [...FILES, 'package/links.release.test.ts']
   assert.deepEqual(selectFiles(files, ['release'], []), [files[5]])

@@ -28,7 +28,7 @@ const ALL_CASES: Case[] = [
   { name: 'runs-out-of-memory', threads: 'per-actor', faults: ['memory', 'memory', 'memory'] },
   { name: 'all-in-one', threads: 'one', faults: ['throw', 'exit', 'memory'] },
 ]
-/** integration/cluster/lifecycle/actor-crash.full.test.ts has each fault of each actor, without agents. */
+/** integration/cluster/lifecycle/actor-crash.long.test.ts has each fault of each actor, without agents. */
 const CASES = IS_EXTENDED ? ALL_CASES : ALL_CASES.slice(-1)
 
 /** With `lan` a restart must take less than five seconds, which needs spare CPU. */

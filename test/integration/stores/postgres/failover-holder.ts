@@ -1,4 +1,4 @@
-/** A process that holds three kinds on one pool, for `storage-failovers.full.test.ts`. */
+/** A process that holds three kinds on one pool, for `storage-failovers.long.test.ts`. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Cluster } from 'folkmoot'
 import { objects } from 'folkmoot/objects'

@@ -1,4 +1,4 @@
-/** The clusters in which same-api.full.test.ts plays its table. All members run in the test's process. */
+/** The clusters in which same-api.long.test.ts plays its table. All members run in the test's process. */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { TestContext } from 'node:test'

@@ -18,7 +18,7 @@ if (!WITHOUT_NEWEST)
     import('./schemas.full.test.ts'),
     import('./storage-contract.test.ts'),
     import('./storage-edits.test.ts'),
-    import('./storage-failovers.full.test.ts'),
+    import('./storage-failovers.long.test.ts'),
     import('./storage-outages.full.test.ts'),
     import('./storage-pools.full.test.ts'),
     import('./storage-setups.full.test.ts'),

@@ -1,6 +1,6 @@
 /**
  * A drain, a leave or a shutdown delivers each message or reports its loss, with real processes and threads.
- * `test/simulator/links/endings.full.test.ts` has the other places.
+ * `test/simulator/links/endings.long.test.ts` has the other places.
  */
 import assert from 'node:assert/strict'
 import { fork } from 'node:child_process'

@@ -1,6 +1,6 @@
 /**
  * Each place at which a drain, a leave or a shutdown can discard a message: it is delivered, or its loss
- * is reported. `test/integration/links/endings.full.test.ts` has the places that need real threads or processes.
+ * is reported. `test/integration/links/endings.long.test.ts` has the places that need real threads or processes.
  */
 import assert from 'node:assert/strict'
 import { describe, type TestContext, test } from 'node:test'
