@@ -72,6 +72,19 @@ export function testInitial(start: StartService): void {
     await service.expect((key) => second.get(key).read(), { ...initial, level: 1 }, ['a', 'b'])
   })
 
+  test('keeps an object shared between two new properties, but not between two keys', async (t) => {
+    const service = await start(t)
+    const first = await service.deploy(editable({ level: 1 }))
+    await service.all((key) => first.get(key).set(['level'], 2), ['a', 'b'])
+    const team = { score: 0 }
+    const second = await service.deploy(editable({ level: 1, home: team, leader: team }))
+    await service.run(second.get('a').set(['home', 'score'], 3))
+    assert.deepEqual(await service.all((key) => second.get(key).read(), ['a', 'b']), [
+      { level: 2, home: { score: 3 }, leader: { score: 3 } },
+      { level: 2, home: { score: 0 }, leader: { score: 0 } },
+    ])
+  })
+
   test('counts with a nested property that a release has added', async (t) => {
     const service = await start(t)
     const first = await service.deploy(editable({ stats: { wins: 0 } }))
