@@ -9,8 +9,7 @@ import { keysOf, sleep } from './scene.ts'
 const WALLETS = keysOf(60, '지갑')
 
 /** The second kind, `carts`, has no storage in any process. */
-async function startWallets(t: TestContext, holders: number, hasStorage: boolean) {
-  const storage = memoryStorage()
+async function startWallets(t: TestContext, holders: number, hasStorage: boolean, storage = memoryStorage()) {
   const next = { hasStorage }
   const app = await startApplication(t, holders, (cluster, name) => {
     const methods = {
@@ -104,3 +103,19 @@ test('keeps its keys in the deploy that adds the storage, which stores them all'
     [101],
   )
 })
+
+for (const blockedMs of [0, 6_000])
+  test(`gets back the states that a canary could not store, if it is ready ${blockedMs} ms late`, async (t) => {
+    const refuse = () => Promise.reject(new Error('wrong DATABASE_URL'))
+    const broken = { ...memoryStorage(), read: refuse, write: refuse }
+    const { scene, sim, start, deposit } = await startWallets(t, 1, false, broken)
+    const [first] = sim.nodes
+    await deposit(first, 100)
+    const canary = await start(true)
+    const second = await start(false)
+    await scene.stop(first)
+    second.block()
+    void sleep(blockedMs).then(() => second.unblock())
+    await scene.stop(canary)
+    assert.deepEqual(await deposit(second, 0), [100])
+  })
