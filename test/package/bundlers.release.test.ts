@@ -118,7 +118,7 @@ for (const [bundler, setting, addition] of [
   ['rolldown', "format: 'esm'", ', minify: true'],
   ['Rollup', 'commonjs()', `, ${ROLLUP_MINIFIER}`],
   ['webpack', "mode: 'production'", ''],
-])
+].slice(0, IS_EXTENDED ? undefined : 2))
   test(`errors keep their class, name and code in a minified bundle of ${bundler}`, { skip }, async (t) => {
     const file = bundler === 'Vite' ? 'vite.config.mjs' : 'build.mjs'
     const build = recipe(bundler).replace(setting, setting + addition)

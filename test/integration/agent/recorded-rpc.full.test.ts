@@ -152,7 +152,7 @@ async function replay(agent: SerfAgent, { sequence }: Transcript, causes: readon
 /** Recordings that cannot be replayed here, each with the reason. */
 const SKIPPED: Record<string, string> = {
   'monitor-and-stream':
-    'log lines differ; the streams of a monitor are in same-output.full.test.ts and in the transcripts of the command line',
+    'log lines differ; the streams of a monitor are in same-output.long.test.ts and in the transcripts of the command line',
   'monitor-agent-dies': 'needs no agent that answers',
   'monitor-errors': 'log lines come in between',
   leave: 'in `start-and-stop.test.ts`',

@@ -20,7 +20,7 @@ function runBare(file: string, machine: 'in CI' | 'by hand') {
 }
 
 const FILES = [
-  { file: 'integration/gossip/networks/firewalls.full.test.js', reason: /no root, `ip netns` or `nft` here/ },
+  { file: 'integration/gossip/networks/firewalls.long.test.js', reason: /no root, `ip netns` or `nft` here/ },
   { file: 'integration/gossip/serf/events.test.js', reason: /no `serf` on this machine/ },
 ]
 describe('without tools', () => {
