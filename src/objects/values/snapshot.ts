@@ -22,7 +22,7 @@ import {
 
 /** An entry of the list stands for at least one byte of JSON, and no state has half as many bytes. */
 const MAX_PARTS = 2 * MAX_VALUES
-/** Bytes are listed as texts. A much longer one would get new pages of memory at each comparison. */
+/** Each comparison turns bytes into strings. Short ones are cheap, while V8 maps new memory for each long one. */
 const BYTES_PER_PART = 2 ** 15
 
 export class StateSnapshot {
