@@ -153,7 +153,7 @@ test('counts the uptime of a restarted process from its start', async (t) => {
   for (const uptime of uptimes) assert.ok(uptime >= 0.5 && uptime < 2, String(uptime))
 })
 
-/** Node has `Temporal` from version 26 on. temporal.full.test.ts runs this file there. */
+/** Node has `Temporal` from version 26 on. temporal.long.test.ts runs this file there. */
 const temporal: unknown = Reflect.get(globalThis, 'Temporal')
 
 const testTemporal = async (t: TestContext) => {

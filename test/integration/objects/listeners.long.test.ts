@@ -1,4 +1,4 @@
-/** A holder is stopped while other code listens for the signal. `stops.full.test.ts` has the other ends. */
+/** A holder is stopped while other code listens for the signal. `stops.long.test.ts` has the other ends. */
 import assert from 'node:assert/strict'
 import { describe, type TestContext, test } from 'node:test'
 import { eventually } from '../../support/eventually.ts'

@@ -105,7 +105,7 @@ test('orders the related tests by their distance from the source', () => {
     'test/unit/links/sending/lane.test.ts',
     'test/unit/links/links.test.ts',
     'test/simulator/links/turns.test.ts',
-    'test/simulator/links/cycles.full.test.ts',
+    'test/simulator/links/cycles.long.test.ts',
   ]
   const all = [...related, 'test/unit/wire/peer.test.ts', 'test/simulator/gossip/seeds.test.ts'].sort()
   const tests = nearestTests(['src/links/sending/peer.ts'], all, new Set([related[1]]))

@@ -1,6 +1,6 @@
 /**
  * A rolling restart of HTTP services under load in one process. Separate processes are in
- * rolling-restart.extended.test.ts.
+ * rolling-restart.long.test.ts.
  */
 import { once } from 'node:events'
 import { createServer } from 'node:http'

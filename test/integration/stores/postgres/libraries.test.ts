@@ -29,7 +29,7 @@ const LIBRARIES: Record<string, (t: Scope, url: string) => Promise<[db: unknown,
   },
 }
 
-/** `orms.extended.test.ts` installs the guide's other libraries. */
+/** `orms.long.test.ts` installs the guide's other libraries. */
 const OTHERS = ['Drizzle', 'Prisma', 'postgres.js']
 
 describe('fence()', { skip: WITHOUT_POSTGRES }, () => {

@@ -15,12 +15,12 @@ test('the newest PostgreSQL is the server of these tests', { skip: WITHOUT_NEWES
 
 if (!WITHOUT_NEWEST)
   await Promise.all([
-    import('./schemas.full.test.ts'),
+    import('./schemas.long.test.ts'),
     import('./storage-contract.test.ts'),
     import('./storage-edits.test.ts'),
     import('./storage-failovers.long.test.ts'),
-    import('./storage-outages.full.test.ts'),
-    import('./storage-pools.full.test.ts'),
-    import('./storage-setups.full.test.ts'),
+    import('./storage-outages.long.test.ts'),
+    import('./storage-pools.long.test.ts'),
+    import('./storage-setups.long.test.ts'),
     import('./storage-texts.test.ts'),
   ])

@@ -1,4 +1,4 @@
-/** Direct connections between real processes. Their rules are tested in `test/unit/links/connection/direct-connection.slow.test.ts`. */
+/** Direct connections between real processes. Their rules are tested in `test/unit/links/connection/direct-connection.test.ts`. */
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'

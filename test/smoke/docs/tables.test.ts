@@ -8,7 +8,7 @@ import { NEWER_CODE, STALE_CODE, UNCONFIRMED_CODE } from '../../../src/objects/e
 import { BOUNDS, LAN, type Numbers, PROFILES } from '../../../src/options/defaults.ts'
 import { validateOptions } from '../../../src/options/options.ts'
 import { METRIC_HELP } from '../../../src/util/metric-names.ts'
-import { pages, root, rowsOf, textOf } from './pages.ts'
+import { pages, root, rowsOf, textOf } from '../../integration/docs/pages.ts'
 
 const shown = (value: number) => value.toLocaleString('en-US')
 

@@ -8,11 +8,11 @@ import { type TestContext, test } from 'node:test'
 import { type DrainOptions, handleSignals, type SignalOptions } from 'folkmoot'
 import { serveAgent } from 'folkmoot/agent'
 import { connect } from 'folkmoot/client'
+import { pages, textOf } from '../../integration/docs/pages.ts'
 import { eventually } from '../../support/eventually.ts'
 import { addressOf } from '../../support/local.ts'
 import { tolerantMember } from '../../support/members.ts'
 import { imitate } from '../../support/platform.ts'
-import { pages, textOf } from '../docs/pages.ts'
 
 const start = (t: TestContext, nodeName: string) => tolerantMember(t, { nodeName, leavePropagateDelay: 0 })
 

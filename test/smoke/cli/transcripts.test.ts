@@ -8,9 +8,9 @@ import { once } from 'node:events'
 import { createServer, type Socket } from 'node:net'
 import { type TestContext, test } from 'node:test'
 import { RpcReader } from '../../../src/agent/rpc/reader.ts'
+import { InProcessCommand } from '../../integration/cli/in-process.ts'
 import { eventually } from '../../support/eventually.ts'
 import { bytesOf, inAnyOrder, type Step, type Transcript, transcripts } from '../../support/transcripts.ts'
-import { InProcessCommand } from './in-process.ts'
 
 const STOP = Buffer.from('stop').toString('hex')
 

@@ -1,10 +1,16 @@
 /** The whole campaign, on all cores. `SCALE` multiplies its seeds, and `SEED` selects others. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import {
+  assertFewFalsePositives,
+  CAMPAIGN_SEEDS,
+  missingFrom,
+  NETWORK_FAULTS,
+  POOLS,
+} from '../../simulator/campaign/campaigns.ts'
 import { SCALE, SEED, scaled } from '../../support/scale.ts'
 import { campaign } from '../../support/simulated/campaigns.ts'
 import { FAULTS } from '../../support/simulated/simulator.ts'
-import { assertFewFalsePositives, CAMPAIGN_SEEDS, missingFrom, NETWORK_FAULTS, POOLS } from './campaigns.ts'
 
 const SEEDS = scaled(CAMPAIGN_SEEDS)
 const BOUNDS = SCALE > 1 ? { least: 2, most: 64, large: 0.12 } : POOLS

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import ts from 'typescript'
-import { root, rowsOf, textOf } from './pages.ts'
+import { root, rowsOf, textOf } from '../../integration/docs/pages.ts'
 
 /** With slashes, which TypeScript also uses on Windows. */
 const SOURCES = join(root, 'src').replaceAll('\\', '/')

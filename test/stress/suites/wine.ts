@@ -8,13 +8,13 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
+import { blocksOf, patternOf } from '../../integration/docs/pages.ts'
+import { Wine } from '../../integration/system/wine.ts'
 import { run } from '../../package/installations.ts'
 import { checkout } from '../../support/checkout.ts'
 import { withoutNamespaces } from '../../support/networks/virtual-network.ts'
 import { suiteScope } from '../../support/suite-scope.ts'
 import { withoutProgram } from '../../support/tools.ts'
-import { blocksOf, patternOf } from '../docs/pages.ts'
-import { Wine } from './wine.ts'
 
 const REQUEST = `
 import { Cluster } from 'folkmoot'

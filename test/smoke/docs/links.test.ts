@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { anchorOf, blocksOf, linksOf, pages, root, rowsOf, textOf } from './pages.ts'
+import { anchorOf, blocksOf, linksOf, pages, root, rowsOf, textOf } from '../../integration/docs/pages.ts'
 
 const manifest: { description: string; files: string[] } = JSON.parse(textOf('package.json'))
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { blocksOf, pages, root, textOf } from './pages.ts'
+import { blocksOf, pages, root, textOf } from '../../integration/docs/pages.ts'
 
 const WORKAROUNDS =
   /keepAliveTimeout|close(All|Idle)Connections|Server\.prototype\.close|'connection', 'close'/

@@ -1,4 +1,0 @@
-/** The second half of the planted bugs. */
-import { testPlantedBugs } from './planted-bugs.ts'
-
-testPlantedBugs(1)

@@ -1,4 +1,0 @@
-/** The first half of the planted bugs. */
-import { testPlantedBugs } from './planted-bugs.ts'
-
-testPlantedBugs(0)

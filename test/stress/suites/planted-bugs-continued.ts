@@ -1,0 +1,4 @@
+/** The second half of the planted bugs. */
+import { testPlantedBugs } from '../../simulator/planted-bugs/planted-bugs.ts'
+
+testPlantedBugs(1)
