@@ -5,13 +5,8 @@ on:
     branches: [main]
   pull_request:
   workflow_call:
-    inputs:
-      release:
-        description: Adds the steps of a release run
-        type: boolean
-        default: false
-  # Plays the extended run. It also tries the latest Node.js, since the option `server` reads
-  # undocumented properties, which a new version can change.
+  # Tries the latest Node.js, since the option `server` reads undocumented properties, which a new
+  # version can change.
   schedule:
     - cron: '17 4 * * 1'
 
@@ -49,18 +44,18 @@ jobs:
       # A hanging step must fail by itself, since the job's timeout would cancel the job.
       - run: npm start -- --for 10
         timeout-minutes: 2
-      - run: npm test && npm test -- --stage slow
+      - run: npm test && npm test -- --stage standard system/server/
         timeout-minutes: 20
         env:
           # With CI=true, a test fails instead of being skipped if its program is missing.
           CI: 'false'
       - run: npm run check:all
 
-  # The other stages. They need Debian 12 for Serf, Consul and etcd, and privileges for network namespaces.
-  stage:
+  # Every test file. They need Debian 12 for Serf, Consul and etcd, and privileges for network namespaces.
+  all:
     name: Debian, shard ${{ matrix.shard }}
     runs-on: ubuntu-latest
-    timeout-minutes: ${{ github.event_name == 'schedule' && 120 || 45 }}
+    timeout-minutes: 60
     strategy:
       fail-fast: false
       matrix:
@@ -83,10 +78,4 @@ jobs:
         with:
           path: /var/cache/folkmoot
           key: tools-${{ hashFiles('test/support/released.ts', 'test/support/servers/*.sh', 'test/package/installations.ts', 'test/package/*/package-lock.json') }}
-      - run: bash .ci/run --long pool
-        if: github.event_name != 'schedule' && !inputs.release
-      # The job `quick` has the remaining steps of a release run.
-      - run: bash .ci/run --release pool compatibility
-        if: inputs.release
-      - run: bash .ci/run --extended
-        if: github.event_name == 'schedule'
+      - run: bash .ci/run --all

@@ -44,7 +44,7 @@ export async function play(
   scenario: Scenario,
   { seed, duration, steps, size, network, build }: PlayOptions,
 ): Promise<ScenarioResult | undefined> {
-  const { name, needsFirewall, needsCgroups, machines, hasFixedDuration } = scenario
+  const { name, needsFirewall, usesHostNetwork, machines, hasFixedDuration } = scenario
   if (needsFirewall && network === 'loopback') return undefined
   const ends: (() => unknown)[] = []
   const end = () => {
@@ -55,7 +55,7 @@ export async function play(
     const folder = mkdtempSync(join(tmpdir(), 'folkmoot-stress-'))
     ends.push(() => rmSync(folder, { recursive: true, force: true }))
     const prepared =
-      network === 'namespaces' && !needsCgroups
+      network === 'namespaces' && !usesHostNetwork
         ? prepare(machines, ends)
         : { own: '', machines: [], bridge: '' }
     return await playInProcess(

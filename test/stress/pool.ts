@@ -30,8 +30,8 @@ export interface Scenario {
   machines: number
   /** Whether it needs root, `ip netns` and `nft`. */
   needsFirewall: boolean
-  /** It runs on loopback, since `ip netns exec` hides the cgroup file system. */
-  needsCgroups?: true
+  /** It gets no namespace, which would hide the cgroup file system and the npm registry. */
+  usesHostNetwork?: true
   /** How long the faults last, in milliseconds. */
   duration: number
   /** Whether the command line cannot change that. */

@@ -41,10 +41,10 @@ Without flags, it plays ${DEFAULT_SCENARIOS.join(', ')}, in about five minutes.
                     It does not need root
   --list            describes the scenarios, and names those that judge memory in long runs
   --only NAME,...   plays these scenarios
-  --all             plays all scenarios, in about 40 minutes
+  --all             plays all soak tests, in about 40 minutes
   --for DURATION    how long the faults of each scenario last, such as 60s. It does not apply
                     to "deployment", "halves" and "rolling"
-  --steps N         the number of faults in "messages", and of restarts in "rolling"
+  --steps N         the number of faults in "messages", of restarts in "rolling", and of seeds in "seeds"
   --seed N          the same seed gives the same faults, but machines differ
   --out FOLDER      for the report (default stress-report). It keeps the results of other scenarios
   --loopback        leaves out the scenarios that need a firewall, as without root
@@ -66,11 +66,11 @@ const flags = usage.flags({
 })
 // These take a second to load, which the help and a misspelled flag do not wait for.
 const { networkHere, play } = await import('./play.ts')
-const { SCENARIOS, scenarioOf } = await import('./scenarios/index.ts')
+const { SCENARIOS, SOAK_TESTS, scenarioOf } = await import('./scenarios/index.ts')
 const defaults = flags.members === undefined ? DEFAULT_SCENARIOS : ['size']
 const { chosen, duration, steps, size, fixedSeed } = usage.check(() => ({
   chosen: [
-    ...new Set(flags.only?.split(',').map(scenarioOf) ?? (flags.all ? SCENARIOS : defaults.map(scenarioOf))),
+    ...new Set(flags.only?.split(',').map(scenarioOf) ?? (flags.all ? SOAK_TESTS : defaults.map(scenarioOf))),
   ],
   duration: flags.for === undefined ? undefined : Number(parseDuration(flags.for) / NANOSECONDS),
   steps: flags.steps === undefined ? undefined : wholeNumber('steps', flags.steps, 1),

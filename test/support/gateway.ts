@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict'
 import { Agent, get } from 'node:http'
-import type { Cluster } from '../../src/index.ts'
+import type { Cluster } from 'folkmoot'
 
 /** After a late timer the missing requests follow in the next turns. */
 const MAX_REQUESTS_PER_TURN = 5

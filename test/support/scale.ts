@@ -1,7 +1,7 @@
 /** The variables that make a test larger, or give it other random inputs. */
 import type { Threads } from 'folkmoot'
 
-/** True in `npm run test:extended`, which runs the full matrices. */
+/** True in `npm run stress -- --only matrices`, which runs each test with all its variants. */
 export const IS_EXTENDED: boolean = process.env.EXTENDED === 'true'
 
 /** True in `.ci/run`, where a missing program fails a test instead of skipping it. */
@@ -13,7 +13,7 @@ export const SEED: number = numberFrom('SEED', 1)
 /** Multiplies the counts and durations of the tests that can run longer. */
 export const SCALE: number = numberFrom('SCALE', 1)
 
-/** The values of `threads` for a test that is not about threads: all three only in an extended run. */
+/** The values of `threads` for a test that is not about threads: all three only with the full matrices. */
 export const THREADS: readonly Threads[] = IS_EXTENDED ? ['per-actor', 'one', 'none'] : ['per-actor']
 
 export function scaled(count: number): number {

@@ -99,11 +99,11 @@ test('simulate reports a kill, a lost host and a deploy for --members', (t) => {
   for (const { name } of results) assert.match(help, new RegExp(`^  ${name} +[A-Z]`, 'm'))
 })
 
-test('the jobs of the workflow run each file of the stages `standard` and `full` once', () => {
+test('the jobs of the workflow run each file once', () => {
   const list = (shard: string) =>
-    run('test', `--list --stage standard,full --shard ${shard}`).stdout.trim().split('\n')
+    run('test', `--list --stage quick,standard,long --shard ${shard}`).stdout.trim().split('\n')
   const workflow = readFileSync(join(checkout, '.github', 'workflows', 'ci.yml'), 'utf8')
-  assert.match(workflow, /\.ci\/run --full pool$/m)
+  assert.match(workflow, /\.ci\/run --all$/m)
   const shards = (/shard: \[(.*)\]/.exec(workflow)?.[1] ?? '').split(', ').map(list)
   const all = list('1/1')
   assert.deepEqual(shards.flat().sort(), all.sort())

@@ -1,4 +1,4 @@
-/** The chunks of `lib/` that a short command loads. The bundler can join what `loading.test.ts` finds apart. */
+/** The chunks of `lib/` that a short command loads. The bundler can join what `test/smoke/cli/loading.test.ts` finds apart. */
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -15,7 +15,7 @@ import { inNamespace, NetworkNamespace } from '../../support/processes/namespace
 const MACOS_TMPDIR_BYTES = 48
 const TIMEOUT_MS = 1_800_000
 /** The quick tests of real sockets, files and processes. */
-const SELECTION = ['--stage', 'quick', 'integration/', 'unit/workers/']
+const SELECTION = ['--stage', 'quick', 'smoke/', 'unit/workers/']
 
 test('the quick tests pass with only 127.0.0.1 and without privileges', {
   skip: withoutNamespaces,

@@ -1,7 +1,7 @@
 /** A lone member with a server, whose shutdown goes wrong in the way that the argument names. */
 import { once } from 'node:events'
 import { createServer } from 'node:http'
-import { Cluster, handleSignals } from '../../../src/index.ts'
+import { Cluster, handleSignals } from 'folkmoot'
 
 const [mistake] = process.argv.slice(2)
 const logger = mistake.endsWith('with a logger') ? console : undefined

@@ -1,5 +1,5 @@
 /** A program whose member never finishes to drain, so only a second SIGINT ends it. */
-import { handleSignals } from '../../../src/index.ts'
+import { handleSignals } from 'folkmoot'
 
 const member = {
   drain: () => new Promise<never>(() => undefined),

@@ -1,7 +1,7 @@
 /** Handlers for tests of `cluster.handle()`: some work, and some fail. */
 import { appendFileSync } from 'node:fs'
 import { isMainThread, threadId } from 'node:worker_threads'
-import type { HandledEvent } from '../../../src/index.ts'
+import type { HandledEvent } from 'folkmoot'
 
 const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes)
 

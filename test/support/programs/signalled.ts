@@ -3,7 +3,7 @@
  * drains, or `leave`.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Cluster, handleSignals } from '../../../src/index.ts'
+import { Cluster, handleSignals } from 'folkmoot'
 
 const [seed, how] = process.argv.slice(2)
 const cluster = await Cluster.create({

@@ -1,6 +1,6 @@
 /** Chooses the test files for mutated source files. Paths are relative to the checkout. */
 import { posix } from 'node:path'
-import { isCostly } from '../runner/stages.ts'
+import { isLong } from '../runner/stages.ts'
 
 export interface TestFile {
   readonly file: string
@@ -52,7 +52,7 @@ export function nearestTests(
     .map((file) => {
       const distanceTo = (source: string): number => distanceOf(file, source, changed.has(file))
       const related = sources.filter((source) => distanceTo(source) >= 0)
-      const cost = Number(file.startsWith('test/simulator/')) + Number(isCostly(file))
+      const cost = Number(file.startsWith('test/simulator/')) + Number(isLong(file))
       return { file, sources: related, distance: Math.min(...related.map(distanceTo)), cost }
     })
     .filter((test) => test.sources.length > 0)

@@ -4,7 +4,7 @@ import { dirname, join, sep } from 'node:path'
 import { cacheDirectory } from '../../support/cache.ts'
 import { checkout } from '../../support/checkout.ts'
 import { Usage, wholeNumber } from '../../support/usage.ts'
-import { takesMinutes, usesVirtualTime } from '../runner/stages.ts'
+import { usesVirtualTime } from '../runner/stages.ts'
 import { changedLines } from './changes.ts'
 import { type Mutant, mutantsOf } from './mutants.ts'
 import { type Fate, isCaught, type Result, runMutants } from './mutate.ts'
@@ -59,7 +59,7 @@ function testFiles(): string[] {
   return readdirSync(join(checkout, 'test'), { recursive: true, encoding: 'utf8' })
     .map((file) => file.replaceAll(sep, '/'))
     .filter((file) => file.endsWith('.test.ts') && usesVirtualTime(file))
-    .filter((file) => !takesMinutes(file) && !BLIND_TESTS.test(file))
+    .filter((file) => !BLIND_TESTS.test(file))
     .map((file) => `test/${file}`)
     .filter((file) => matches(file, values.tests))
     .sort()

@@ -1,7 +1,7 @@
 /**
  * Installs and builds what the later stages share, so that no download runs beside a test or
  * counts toward its timeout. Prints the directory of each line of Node.js as `LINE DIRECTORY`.
- * Its argument is the last stage of the run: `standard`, `full`, `long`, `release` or `extended`.
+ * With the argument `all`, it adds what the stage `long` needs.
  */
 import { dirname } from 'node:path'
 import {
@@ -15,19 +15,12 @@ import {
 } from '../../package/installations.ts'
 import { releasedFolder } from '../../support/released.ts'
 
-const isFull = process.argv[2] !== 'standard'
-const hasToolchains = ['release', 'extended'].includes(process.argv[2])
+const isAll = process.argv[2] === 'all'
 
 async function installNodes(): Promise<void> {
-  for (const line of isFull ? NODE_LINES : ['24']) console.log(line, dirname(await nodeBinary(line)))
-  if (isFull) await officialNode('26')
+  for (const line of isAll ? NODE_LINES : ['24']) console.log(line, dirname(await nodeBinary(line)))
+  if (isAll) await officialNode('26')
 }
 
-await Promise.all([
-  installNodes(),
-  isFull && hosts(),
-  consumer(),
-  hasToolchains && bundlers(),
-  hasToolchains && frameworks(),
-])
+await Promise.all([installNodes(), isAll && hosts(), consumer(), isAll && bundlers(), isAll && frameworks()])
 releasedFolder()

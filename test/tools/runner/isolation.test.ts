@@ -194,11 +194,11 @@ test("fetches the previous release in the host's network before an isolated file
 })
 
 test('finds what the real files need', { skip: withoutLinux }, () => {
-  const needsOf = (file: string) => networkNeedsOf(modulePath(`test/integration/${file}`))
-  assert.ok(needsOf('docs/agent.test.ts').usesRegistry)
-  assert.ok(needsOf('stores/etcd/lead.test.ts').downloads.includes('servers'))
-  assert.ok(needsOf('links/warm-up.test.ts').downloads.includes('previous-release'))
-  assert.deepEqual(needsOf('cluster/events/query.quick.test.ts'), { usesRegistry: false, downloads: [] })
+  const needsOf = (file: string) => networkNeedsOf(modulePath(`test/${file}`))
+  assert.ok(needsOf('integration/docs/agent.test.ts').usesRegistry)
+  assert.ok(needsOf('integration/stores/etcd/lead.test.ts').downloads.includes('servers'))
+  assert.ok(needsOf('integration/links/warm-up.test.ts').downloads.includes('previous-release'))
+  assert.deepEqual(needsOf('smoke/cluster/events/query.test.ts'), { usesRegistry: false, downloads: [] })
 })
 
 test('isolates the integration files of the previous release too', () => {

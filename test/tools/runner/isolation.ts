@@ -1,12 +1,12 @@
 /**
  * A member keeps probing the port of a stopped peer, and a socket of another file can get that port.
- * So each integration file runs in a network namespace of its own. Those that cannot have one take
+ * So each file of real sockets runs in a network namespace of its own. Those that cannot have one take
  * turns in the host's network.
  */
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { checkout } from '../../support/checkout.ts'
-import { modulesOf } from './product-imports.ts'
+import { distOf, modulesOf } from './product-imports.ts'
 
 /** Takes the arguments of Node.js, whose path is in the variable `TEST_NODE`. */
 export const OWN_NETWORK = join(checkout, 'test/tools/runner/own-network.sh')
@@ -18,9 +18,9 @@ const [INSTALLATIONS, RELEASED, SERVERS] = [
   'support/servers/programs',
 ].map((name) => `test/${name}.js`)
 
-/** In the stage `compatibility`, a name begins with the release. */
+/** The name of a test of the previous release begins with its version. */
 export function needsIsolation(name: string): boolean {
-  return /(^|: )integration\//.test(name)
+  return /(^|: )(integration|smoke)\//.test(name)
 }
 
 /** Needs Linux, `ip`, util-linux, and either root or user namespaces. */
@@ -38,8 +38,7 @@ export interface NetworkNeeds {
 
 /** `module` is the path of a compiled integration file. */
 export function networkNeedsOf(module: string): NetworkNeeds {
-  const dist = module.slice(0, module.lastIndexOf('/test/integration/'))
-  const modules = modulesOf(module, dist)
+  const modules = modulesOf(module, distOf(module))
   const downloads = modules.includes(SERVERS) ? ['servers'] : []
   if (modules.includes(RELEASED)) downloads.push('previous-release')
   return { usesRegistry: modules.includes(INSTALLATIONS), downloads }

@@ -6,11 +6,12 @@ import { isTooCostly } from './stages.ts'
 const MAX_LISTED_FILES = 10
 
 /** What distinguishes two runs of the same file. */
-export const FORM = `Node.js ${process.versions.node}, seed ${SEED}${IS_EXTENDED ? ', extended form' : ''}`
+export const FORM = `Node.js ${process.versions.node}, seed ${SEED}${IS_EXTENDED ? ', full matrix' : ''}`
 
 export interface Result {
   name: string
   form: string
+  usesBundle: boolean
   seconds: number
   /** For each file of the batch, with its child processes. It is 0 if the batch was killed. */
   cpuSeconds: Record<string, number>
@@ -51,9 +52,12 @@ export function printSummary(results: readonly Result[]): void {
   console.log(`\nCPU time: ${sum(costs.map(([, seconds]) => seconds)).toFixed(0)} s. The costliest files:`)
   printCosts(costs.slice(0, MAX_LISTED_FILES))
   const tooCostly = IS_EXTENDED ? [] : costs.filter(([file, seconds]) => isTooCostly(file, seconds))
-  if (tooCostly.length > 0)
-    console.log('Above the limit of the stage standard. Consider the suffix .long.test.ts:')
+  if (tooCostly.length > 0) console.log('Too costly for each push. Consider the suffix .long.test.ts:')
   printCosts(tooCostly)
+  const countFiles = (onBundle: boolean): number =>
+    results.flatMap(({ usesBundle, cpuSeconds }) => (usesBundle === onBundle ? Object.keys(cpuSeconds) : []))
+      .length
+  console.log(`Files: ${countFiles(true)} on lib/, and ${countFiles(false)} on dist/`)
   const skips = results.flatMap((result) => result.skips)
   for (const reason of new Set(skips)) console.log(`Skipped: ${reason}`)
   for (const { name, form, firstError } of results)

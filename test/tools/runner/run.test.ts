@@ -3,11 +3,12 @@ import { execFile } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { before, type TestContext, test } from 'node:test'
+import { promisify } from 'node:util'
 import { modulePath } from '../../support/checkout.ts'
 import { folderOf } from '../../support/local.ts'
 import { batchesOf, runBatch } from './batch.ts'
 import { readResults } from './results.ts'
-import { selectFiles } from './stages.ts'
+import { STAGES, selectFiles } from './stages.ts'
 
 before(() => {
   // With this variable, `run()` refuses to start files inside a test.
@@ -16,11 +17,12 @@ before(() => {
 })
 
 const FILES = [
-  'integration/links/a.extended.test.ts',
-  'integration/links/b.full.test.ts',
-  'integration/links/c.test.ts',
-  'integration/agent/d.quick.test.ts',
-  'unit/links/e.topic.test.ts',
+  'integration/links/a.long.test.ts',
+  'integration/links/b.test.ts',
+  'smoke/agent/c.test.ts',
+  'unit/links/d.long.test.ts',
+  'simulator/links/e.test.ts',
+  'unit/links/f.topic.test.ts',
 ]
 
 async function runBodies(t: TestContext, bodies: Record<string, string>, usesBundle = false) {
@@ -29,38 +31,43 @@ async function runBodies(t: TestContext, bodies: Record<string, string>, usesBun
   for (const [name, path] of modules)
     writeFileSync(path, `require('node:test')('${name}', () => { ${bodies[name]} })`)
   const { result } = await runBatch(
-    { name: 'batch', modules },
-    { timeoutMs: 120_000, usesBundle, hasOwnNetwork: false, outdated: new Map() },
+    { name: 'batch', modules, usesBundle },
+    { timeoutMs: 120_000, hasOwnNetwork: false, outdated: new Map() },
   )
   return result
 }
 
-test('selects a stage by the suffix, and a subject with its costly files', () => {
-  assert.deepEqual(selectFiles(FILES, ['quick'], []), FILES.slice(3))
-  assert.deepEqual(selectFiles(FILES, ['standard', 'full'], []), FILES.slice(1, 3))
-  assert.deepEqual(selectFiles(FILES, [], ['links']), [FILES[1], FILES[2], FILES[4]])
-  assert.deepEqual(selectFiles(FILES, [], ['links/a']), [FILES[0]])
+test('selects a stage by the folder and the suffix', () => {
+  assert.deepEqual(selectFiles(FILES, ['quick'], []), [FILES[2], FILES[5]])
+  assert.deepEqual(selectFiles(FILES, ['standard'], []), [FILES[1], FILES[4]])
+  assert.deepEqual(selectFiles(FILES, ['long'], []), [FILES[0], FILES[3]])
 })
 
-test('runs the stage long with its subject, but not with the stage full', () => {
-  const files = [...FILES, 'integration/links/f.long.test.ts']
-  assert.deepEqual(selectFiles(files, ['full'], []), [files[1]])
-  assert.deepEqual(selectFiles(files, [], ['links']), [files[5], files[1], files[2], files[4]])
+test('selects each file once with all stages, and a subject with its costly files', () => {
+  assert.deepEqual(selectFiles(FILES, STAGES, []), FILES)
+  assert.deepEqual(selectFiles(FILES, STAGES, ['links', 'links/a']), FILES.toSpliced(2, 1))
 })
 
-test('keeps the files of the extended run out of the stages of a release run', () => {
-  const files = [...FILES, 'package/links.release.test.ts']
-  assert.deepEqual(selectFiles(files, ['release'], []), [files[5]])
-  assert.deepEqual(selectFiles(files, ['extended'], []), [files[0]])
-  assert.deepEqual(selectFiles(files, [], ['links']), selectFiles(FILES, [], ['links']))
-})
-
-test('puts each file into exactly one batch', () => {
+test('puts each file into exactly one batch, whose files all use the same build', () => {
   const files = [...FILES, ...Array.from({ length: 14 }, (_, index) => `simulator/links/${index}.test.ts`)]
-  assert.deepEqual(
-    batchesOf(files).flatMap(({ modules }) => [...modules.keys()]),
-    files,
-  )
+  const isEven = (file: string) => /[02468]\./.test(file)
+  const batches = batchesOf(new Map(files.map((file) => [file, file])), isEven)
+  assert.deepEqual(batches.flatMap(({ modules }) => [...modules.keys()]).sort(), files.sort())
+  for (const { modules, usesBundle } of batches)
+    for (const file of modules.keys()) assert.equal(usesBundle, isEven(file), file)
+})
+
+test('runs a test of the public API on the bundle in CI, whatever its stage', async (t) => {
+  const TEST_RESULTS = join(folderOf(t), 'results.jsonl')
+  const files = ['smoke/cluster/events/query.', 'simulator/api.', 'unit/util/backoff']
+  await promisify(execFile)(process.execPath, [modulePath('test/tools/runner/run.ts'), ...files], {
+    env: { ...process.env, CI: 'true', TEST_RESULTS },
+  })
+  const onBundle = readResults(TEST_RESULTS).filter(({ usesBundle }) => usesBundle)
+  assert.deepEqual(onBundle.flatMap(({ cpuSeconds }) => Object.keys(cpuSeconds)).sort(), [
+    'simulator/api.test.ts',
+    'smoke/cluster/events/query.test.ts',
+  ])
 })
 
 test("charges a child's CPU time to its file, and counts only real tests", {
@@ -103,6 +110,6 @@ test('collects the results of several steps, and fails the summary for a failure
   assert.equal(await run('--summary'), 1)
   assert.deepEqual(
     readResults(TEST_RESULTS).map(({ name }) => name),
-    ['unit/util/', 'integration/bench/schedule.quick.test.ts'],
+    ['unit/util/', 'smoke/bench/schedule.test.ts'],
   )
 })

@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { type TestContext, test } from 'node:test'
-import type { Cluster, Threads } from '../../../../src/index.ts'
+import type { Cluster, Threads } from 'folkmoot'
 import { addressOf } from '../../../support/local.ts'
 import { tolerantMember } from '../../../support/members.ts'
 import { textOf } from '../../../support/text.ts'

@@ -5,7 +5,6 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { type TestContext, test } from 'node:test'
-import { z } from 'zod'
 import {
   type Cluster,
   ClusterClosed,
@@ -14,7 +13,8 @@ import {
   type HandlerFailed,
   InvalidPayload,
   typed,
-} from '../../../../src/index.ts'
+} from 'folkmoot'
+import { z } from 'zod'
 import { eventually } from '../../../support/eventually.ts'
 import { startMember } from '../../../support/members.ts'
 import { textOf } from '../../../support/text.ts'

@@ -6,8 +6,6 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { type TestContext, test } from 'node:test'
 import { type } from 'arktype'
-import * as v from 'valibot'
-import { z } from 'zod'
 import {
   type Cluster,
   ClusterClosed,
@@ -18,7 +16,9 @@ import {
   type StandardSchema,
   type TypedEvent,
   typed,
-} from '../../../../src/index.ts'
+} from 'folkmoot'
+import * as v from 'valibot'
+import { z } from 'zod'
 import { withMethods } from '../../../../src/mail/payload.ts'
 import fc from '../../../support/fast-check.ts'
 import { startMember, tolerantMember } from '../../../support/members.ts'

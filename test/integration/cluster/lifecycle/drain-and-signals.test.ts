@@ -8,7 +8,6 @@ import { createServer, get } from 'node:http'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { HttpListener } from '../../../../src/agent/process/http-server.ts'
 import {
   type Cluster,
   ClusterClosed,
@@ -17,7 +16,8 @@ import {
   handleSignals,
   InvalidArgument,
   type QueryEvent,
-} from '../../../../src/index.ts'
+} from 'folkmoot'
+import { HttpListener } from '../../../../src/agent/process/http-server.ts'
 import { addressOf, folderOf } from '../../../support/local.ts'
 import { until } from '../../../support/malformed-input.ts'
 import { tolerantMember } from '../../../support/members.ts'

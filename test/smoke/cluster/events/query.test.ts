@@ -15,7 +15,7 @@ import {
   QueryTooLarge,
   RelayTooLarge,
   ResponseTooLarge,
-} from '../../../../src/index.ts'
+} from 'folkmoot'
 import { eventually } from '../../../support/eventually.ts'
 import { tolerantMember } from '../../../support/members.ts'
 import { THREADS } from '../../../support/scale.ts'
