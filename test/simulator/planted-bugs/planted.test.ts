@@ -1,4 +1,4 @@
-/** Only an extended run plants the bugs. This notices at once when a test that one of them names has moved. */
+/** Only `npm run stress` plants the bugs. This notices at once when a test that one of them names has moved. */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
