@@ -59,7 +59,7 @@ export class InvalidOption extends FolkmootError {
   }
 }
 
-/** An argument of a call is invalid. The call did nothing. */
+/** An argument of a call is invalid, or a payload cannot be sent as JSON. The call did nothing. */
 export class InvalidArgument extends FolkmootError {
   static override readonly name: string = 'InvalidArgument'
 
@@ -68,7 +68,7 @@ export class InvalidArgument extends FolkmootError {
   }
 }
 
-/** The sockets could not be bound. Nothing was started and nothing is left open. */
+/** The address is in use, or does not belong to this host. Nothing was started and nothing is left open. */
 export class BindFailed extends FolkmootError {
   static override readonly name: string = 'BindFailed'
   readonly address: string
@@ -272,7 +272,7 @@ export class OriginUnnamed extends FolkmootError {
   }
 }
 
-/** Too many queries are in flight. This one was not sent. */
+/** 1,024 queries are already in flight. This one was not sent. */
 export class TooManyQueries extends FolkmootError {
   static override readonly name: string = 'TooManyQueries'
   readonly limit: number
@@ -283,7 +283,10 @@ export class TooManyQueries extends FolkmootError {
   }
 }
 
-/** The protocol version of this member does not support the call. The call did nothing. */
+/**
+ * A query needs `protocolVersion` 4 or higher, or a client has called `subscribe()`, `publish()` or
+ * `request()`. The call did nothing.
+ */
 export class FeatureNotSupported extends FolkmootError {
   static override readonly name: string = 'FeatureNotSupported'
 
@@ -317,7 +320,7 @@ export class UnknownMember extends FolkmootError {
   }
 }
 
-/** Too many prunes are waiting. This one was not sent. */
+/** 4,096 prunes are already queued. This one was not sent. */
 export class TooManyPrunes extends FolkmootError {
   static override readonly name: string = 'TooManyPrunes'
   readonly limit: number
@@ -465,7 +468,7 @@ export class HandlersUnavailable extends FolkmootError {
   }
 }
 
-/** A value does not match its schema, or cannot be encoded. It was not sent. */
+/** A value does not match its schema, or the codec cannot encode it or would change it. It was not sent. */
 export class InvalidPayload extends FolkmootError {
   static override readonly name: string = 'InvalidPayload'
   readonly issues: readonly SchemaIssue[]

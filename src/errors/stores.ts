@@ -10,7 +10,10 @@ export interface EndpointOutcome {
   readonly error: string
 }
 
-/** No server of the store responded, or none has a leader. A write may have taken effect. */
+/**
+ * The store is unreachable, has no leader, is full or overloaded, or another service responds at its
+ * address. A write may have taken effect.
+ */
 export class StoreUnavailable extends FolkmootError {
   static override readonly name: string = 'StoreUnavailable'
   /** Each address that was tried. */

@@ -218,7 +218,8 @@ export interface Numbers {
    */
   flapTimeout: number
   /**
-   * The maximum time for which member events are held to be batched. 0 disables coalescing.
+   * The maximum time for which member events are held, to be batched into one event per type. 0
+   * disables coalescing.
    * @default 0 ms
    */
   coalescePeriod: number
@@ -228,7 +229,8 @@ export interface Numbers {
    */
   quiescentPeriod: number
   /**
-   * Like `coalescePeriod`, for user events sent with `{ coalesce: true }`.
+   * Like `coalescePeriod`, for user events sent with `{ coalesce: true }`. Only the newest event of
+   * each name is delivered.
    * @default 0 ms
    */
   userCoalescePeriod: number

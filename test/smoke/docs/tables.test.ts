@@ -3,17 +3,16 @@ import assert from 'node:assert/strict'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { SETTINGS } from '../../../src/agent/config/settings.ts'
 import { NEWER_CODE, STALE_CODE, UNCONFIRMED_CODE } from '../../../src/objects/errors.ts'
-import { BOUNDS, LAN, type Numbers, PROFILES } from '../../../src/options/defaults.ts'
+import { LAN, type Numbers, PROFILES } from '../../../src/options/defaults.ts'
 import { validateOptions } from '../../../src/options/options.ts'
 import { METRIC_HELP } from '../../../src/util/metric-names.ts'
 import { pages, root, rowsOf, textOf } from '../../integration/docs/pages.ts'
 
 const shown = (value: number) => value.toLocaleString('en-US')
 
-test('lists each option once, with its default and bounds', () => {
-  const rows = rowsOf(textOf('docs/reference/options.md')).filter(([name]) => /^`\w+`$/.test(name))
+test('lists each option once, with the default that a member uses', () => {
+  const rows = rowsOf(textOf('docs/api/options.md')).filter(([name]) => /^`\w+`$/.test(name))
   const names = rows.map(([name]) => name.slice(1, -1))
   const settings = Object.keys(validateOptions({}, 'h'))
     .filter((name) => name !== 'processId')
@@ -23,19 +22,18 @@ test('lists each option once, with its default and bounds', () => {
     [...new Set([...settings, 'profile', 'logger', 'seeds', 'discover'])].sort(),
   )
   const isNumber = (name: string): name is keyof Numbers => Object.hasOwn(LAN, name)
-  for (const [cell, value, bounds] of rows) {
+  for (const [cell, , value] of rows) {
     const name = cell.slice(1, -1)
     if (!isNumber(name)) continue
-    assert.match(value, new RegExp(`^${shown(LAN[name])}( ms| bytes| %)?(,|$)`), name)
+    assert.match(value, new RegExp(`^${shown(LAN[name])}( ms| bytes| %)?(;|$)`), name)
     for (const profile of ['wan', 'local'] as const) {
       const other: number = PROFILES[profile][name]
       assert.equal(
-        value.includes(`\`${profile}\` ${shown(other)}`),
+        value.includes(`${shown(other)} with the \`${profile}\` profile`),
         other !== LAN[name],
         `${name} in ${profile}`,
       )
     }
-    assert.equal(bounds, `${shown(BOUNDS[name][0])} to ${shown(BOUNDS[name][1])}`, name)
   }
 })
 
@@ -47,24 +45,17 @@ test('lists exactly the errors that the sources create', () => {
     ),
   )
   made.push(NEWER_CODE, STALE_CODE, UNCONFIRMED_CODE)
-  const documented = rowsOf(textOf('docs/reference/errors.md')).flatMap(([codes]) =>
-    [...codes.matchAll(/`(ERR_[A-Z_]+)`/g)].map(([, code]) => code),
+  const documented = rowsOf(textOf('docs/api/errors.md') + textOf('docs/reference/errors.md')).flatMap(
+    ([codes]) => [...codes.matchAll(/`(ERR_[A-Z_]+)`/g)].map(([, code]) => code),
   )
   assert.ok(made.length > 25, 'the sources are read')
-  assert.deepEqual([...documented].sort(), [...new Set(made)].sort())
+  assert.deepEqual([...new Set(documented)].sort(), [...new Set(made)].sort())
   const named = pages.flatMap((page) => textOf(page).match(/\bERR_[A-Z_]+/g) ?? [])
   const ofNode = ['ERR_STREAM_PREMATURE_CLOSE']
   assert.deepEqual(
     named.filter((code) => !made.includes(code) && !ofNode.includes(code)),
     [],
   )
-})
-
-test('lists every metric with its help', () => {
-  const rows = rowsOf(textOf('docs/reference/metrics.md') + textOf('docs/internals/metrics.md')).filter(
-    ([name]) => name.startsWith('`'),
-  )
-  assert.deepEqual(Object.fromEntries(rows.map(([name, help]) => [name.slice(1, -1), help])), METRIC_HELP)
 })
 
 test('alerts only on metrics that exist', () => {
@@ -75,19 +66,6 @@ test('alerts only on metrics that exist', () => {
   assert.deepEqual(
     named.filter((name) => !exported.includes(name.replace(/_total$/, ''))),
     [],
-  )
-})
-
-test('lists every setting of the agent', () => {
-  const rows = Object.entries(SETTINGS).map(
-    ([key, { kind, flag, help }]) =>
-      `| \`${key}\` | ${flag === '' ? '' : `\`-${flag}\``} | ${kind} | ${help} |`,
-  )
-  const table = ['| Key | Flag | Type | Meaning |', '| --- | --- | --- | --- |', ...rows].join('\n')
-  if (process.env.PRINT_SETTINGS !== undefined) console.log(table)
-  assert.ok(
-    textOf('docs/guide/agent.md').includes(table),
-    'PRINT_SETTINGS=1 prints the table that belongs there',
   )
 })
 

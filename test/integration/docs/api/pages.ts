@@ -30,6 +30,7 @@ import {
 } from './declarations.ts'
 import { fieldOf, foreignNames, print, shownTypesOf, signatureOf } from './signatures.ts'
 import { CLUSTER_OPTIONS, SUBJECTS } from './subjects.ts'
+import { metricsParts, optionsParts, settingsParts, tableOf } from './tables.ts'
 
 interface Entry {
   readonly page: string
@@ -48,9 +49,11 @@ const LEAD_PAGE = ['lead', 'Leader election']
 
 /** That page has no function from which the order of its types would follow. */
 const FIRST_TYPES = ['Leading', 'Term']
-const OPTIONS_PAGE = '../reference/options.md'
+const OPTIONS_PAGE = 'options.md'
 const INTRODUCTIONS: Readonly<Record<string, string>> = {
   types: `The options of a method are described [with that method](cluster.md), and those of \`Cluster.create()\` in [Options](${OPTIONS_PAGE}).`,
+  errors:
+    '[Errors](../reference/errors.md) explains the reasons of failed joins, requests and calls of objects.',
   objects:
     'In the stubs of `Objects`, `Arguments` stands for the parameters of a method after its object, `Result` for its awaited result, and `Part` for the items of the async iterable that it returns.',
   typed:
@@ -211,9 +214,13 @@ function memberHeadingOf(owner: string, member: ts.Declaration): string {
   return `${subject}.${nameOf(member)}${ts.isMethodDeclaration(member) || ts.isMethodSignature(member) ? '()' : ''}`
 }
 
+function codeOf(node: ts.Node): string | undefined {
+  return isError(node) ? /super\(\s*'(ERR_\w+)'/.exec(node.getText())?.[1] : undefined
+}
+
 /** The type parameters of a class or an interface, its bases from other packages, and the code of an error. */
 function factsOf(node: ts.ClassDeclaration | ts.InterfaceDeclaration): string[] {
-  const code = isError(node) ? /super\(\s*'(ERR_\w+)'/.exec(node.getText())?.[1] : undefined
+  const code = codeOf(node)
   const bases = node.heritageClauses?.flatMap(({ token, types }) =>
     token === ts.SyntaxKind.ExtendsKeyword ? types : [],
   )
@@ -295,7 +302,32 @@ function bySubject(nodes: readonly Named[]): string[] {
   ]
 }
 
-const NOTICE = '<!-- Generated from the doc comments by `npm run docs`. Do not edit. -->'
+/** The errors of all entry points, each with the first sentence of its comment. */
+function errorTable(): string {
+  const rows = [...entries.values()].flatMap(({ node }) => {
+    const code = codeOf(node)
+    return code === undefined
+      ? []
+      : [[`\`${code}\``, linkTo(node), paragraphsOf(node)[0].split(/(?<=\.) /)[0]]]
+  })
+  return tableOf(['Code', 'Class', 'Cause'], rows.sort())
+}
+
+function clusterOptionsParts(): string[] {
+  const [{ node }] = exported.filter((one) => nameOf(one.node) === 'ClusterOptions')
+  return optionsParts(membersOf(node), (option) => {
+    const text = fieldOf(option, node).replace(/^\w+\??: | \| undefined/g, '')
+    const types = shownTypesOf(option)
+    const links = types.map(linkTo).join(', ')
+    if (types.some((type) => nameOf(type) === text)) return links
+    return links === '' ? `\`${text}\`` : `\`${text}\` (${links})`
+  })
+}
+
+const NOTICE = '<!-- Generated from the source by `npm run docs`. Do not edit. -->'
+
+const textOf = (parts: readonly string[]) =>
+  `${[NOTICE, ...parts].filter((part) => part !== '').join('\n\n')}\n`
 
 function pageText(page: string, title: string): string {
   const nodes = nodesOf(page)
@@ -304,16 +336,15 @@ function pageText(page: string, title: string): string {
   )
   const others =
     elsewhere.length === 0 ? '' : `It also exports ${elsewhere.map(({ node }) => linkTo(node)).join(', ')}.`
-  const parts = [
-    NOTICE,
+  const contents = page === 'errors' ? errorTable() : contentsOf(nodes)
+  return textOf([
     `# ${title}`,
     'Part of the [API reference](../reference/cluster.md).',
     INTRODUCTIONS[page] ?? '',
     ...(page === 'types'
       ? bySubject(nodes)
-      : [contentsOf(nodes), others, ...nodes.flatMap((node) => sectionOf(node, '##'))]),
-  ]
-  return `${parts.filter((part) => part !== '').join('\n\n')}\n`
+      : [contents, others, ...nodes.flatMap((node) => sectionOf(node, '##'))]),
+  ])
 }
 
 function problemsOf(pages: ReadonlyMap<string, string>): string[] {
@@ -350,5 +381,11 @@ export function apiPages(): Map<string, string> {
   const pages = new Map(titles.map(([page, title]) => [`docs/api/${page}.md`, pageText(page, title)]))
   const problems = problemsOf(pages)
   if (problems.length > 0) throw new Error(`The API reference has problems:\n${problems.join('\n')}`)
+  const tables = {
+    options: clusterOptionsParts(),
+    metrics: metricsParts(),
+    'agent-settings': settingsParts(),
+  }
+  for (const [page, parts] of Object.entries(tables)) pages.set(`docs/api/${page}.md`, textOf(parts))
   return pages
 }
