@@ -2,7 +2,7 @@
 import type { Ages } from '../protocol.ts'
 
 /** Earlier than any time, and still a number in JSON. */
-export const NEVER = -(2 ** 50)
+export const EARLIEST = -(2 ** 50)
 /** A separation that is shorter than this never replaces what was there before it. */
 const YOUNG_MS = 60_000
 
@@ -18,7 +18,7 @@ export interface History {
 }
 
 export function emptyHistory(): History {
-  return { calls: 0, openedAt: NEVER, usedAt: NEVER, savedAt: NEVER }
+  return { calls: 0, openedAt: EARLIEST, usedAt: EARLIEST, savedAt: EARLIEST }
 }
 
 export function isYoung({ openedAt }: Readonly<History>, now: number): boolean {

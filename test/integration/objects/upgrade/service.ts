@@ -19,7 +19,7 @@ interface Instance {
 }
 
 export const LEDGERS: readonly KindName[] = ['ledgers', 'stored-ledgers']
-/** This build migrates them. */
+/** Each deployed holder migrates them. */
 export const WALLETS: readonly KindName[] = ['wallets', 'stored-wallets']
 export const NOTES = ['옛 호출자', '새 호출자 😀']
 const keysOf = (prefix: string) => Array.from({ length: 20 }, (_, i) => `${prefix} ${i}`)
@@ -45,8 +45,7 @@ export class Service {
   readonly #counts = new Map<string, number>()
   /** Each holder with each kind that it has served. */
   readonly #served = new Set<string>()
-  /** Whether a holder of the previous release can meet a migrated wallet. */
-  #mayRefuseWallets = false
+  #hasMigration = false
   #processes = 0
   #rounds = 0
 
@@ -72,32 +71,25 @@ export class Service {
 
   /** Replaces both holders, one at a time. */
   async deploy(build: Build): Promise<void> {
-    if (build === 'previous') this.#mayRefuseWallets = true
+    this.#hasMigration = true
     for (const holder of [...this.#holders]) {
       await this.#addHolder(build)
       await this.#underTraffic(async () => assert.equal(await holder.calls.call('drain'), 'done'))
       await kill(holder.child)
       this.#holders.shift()
     }
-    if (build === 'current') this.#mayRefuseWallets = false
   }
 
-  /** Calls each key once, and checks the counts. Returns the errors of the calls that may be refused. */
-  async add(caller: number, kind: KindName, keys: string[]): Promise<string[]> {
+  /** Calls each key once, and checks the counts. */
+  async add(caller: number, kind: KindName, keys: string[]): Promise<void> {
     const outcomes = await this.callers[caller].calls.call('add', kind, keys, NOTES[caller])
-    const refusals: string[] = []
     for (const [i, outcome] of outcomes.entries()) {
       const id = `${kind} ${keys[i]}`
-      if ('error' in outcome) {
-        assert.ok(this.#mayRefuseWallets && WALLETS.includes(kind), `${id}: ${outcome.error}`)
-        refusals.push(outcome.error)
-        continue
-      }
+      if ('error' in outcome) assert.fail(`${id}: ${outcome.error}`)
       assert.equal(outcome.count, this.countOf(kind, keys[i]) + 1, `the count of ${id} in ${outcome.by}`)
       this.#counts.set(id, outcome.count)
       this.#served.add(`${outcome.by} ${kind}`)
     }
-    return refusals
   }
 
   async #addHolder(build: Build): Promise<void> {
@@ -126,6 +118,7 @@ export class Service {
       },
       role,
       database: this.#database,
+      hasMigration: this.#hasMigration,
       release: build === 'previous' ? releasedLibrary() : undefined,
     })
     if (role === 'caller') this.#seeds.push(address)

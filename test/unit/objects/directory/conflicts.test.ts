@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Copy, resolveConflict } from '../../../../src/objects/directory/conflicts.ts'
-import { NEVER } from '../../../../src/objects/directory/history.ts'
+import { EARLIEST } from '../../../../src/objects/directory/history.ts'
 
 const NOW = 1_000_000
 const [OLD, OLDER, YOUNG] = [NOW - 60_000, NOW - 500_000, NOW - 59_999]
 
 function live(openedAt: number, calls: number, more: Partial<Copy> = {}): Copy {
-  const history = { openedAt, calls, usedAt: openedAt, savedAt: NEVER }
+  const history = { openedAt, calls, usedAt: openedAt, savedAt: EARLIEST }
   return { holder: `${openedAt}`, isTombstone: false, isSaving: false, ...history, ...more }
 }
 
