@@ -27,7 +27,7 @@ const FIRST = moduleOf(`initial: { euros: 0 },
   methods: { add: (wallet) => ++wallet.euros, show: (wallet) => '잔액 ' + wallet.euros },`)
 /** It renames a property, adds a nested one, and changes both methods. */
 const EDITED = moduleOf(`initial: { cents: 0, stats: { deposits: 0 } },
-  migrations: [{ from: { euros: 0 }, to: (old) => ({ cents: old.euros * 100 }) }],
+  migrations: [{ id: 'cents', from: { euros: 0 }, to: (old) => ({ cents: old.euros * 100 }) }],
   methods: {
     add: (wallet) => (wallet.stats.deposits++, (wallet.cents += 100)),
     show: (wallet) => '잔액 ' + wallet.cents + ' cents, ' + wallet.stats.deposits + ' deposits',

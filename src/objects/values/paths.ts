@@ -30,3 +30,8 @@ export function partAt(root: unknown, steps: readonly string[], open = (part: un
 export function hasPart(value: unknown, step: string): value is Record<string, unknown> {
   return typeof value === 'object' && value !== null && Object.hasOwn(value, step)
 }
+
+/** An assignment to `__proto__` would set the prototype. */
+export function addPart(parent: object, name: string, value: unknown): void {
+  Object.defineProperty(parent, name, { value, writable: true, enumerable: true, configurable: true })
+}

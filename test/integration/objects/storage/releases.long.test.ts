@@ -87,7 +87,9 @@ describe('on PostgreSQL', { skip: WITHOUT_POSTGRES, concurrency: 2 }, () => {
         objects(cluster, KIND, {
           ...setup,
           initial: { endsAt: 0 },
-          migrations: [{ from: { reservedAt: 0 }, to: (old) => ({ endsAt: old.reservedAt + 2 * HOUR_MS }) }],
+          migrations: [
+            { id: 'first', from: { reservedAt: 0 }, to: (old) => ({ endsAt: old.reservedAt + 2 * HOUR_MS }) },
+          ],
           methods: { read: (seat) => seat.endsAt },
           alarmAt: (seat) => seat.endsAt,
           alarm: () => assert.fail('it is not due'),
@@ -139,7 +141,7 @@ describe('on PostgreSQL', { skip: WITHOUT_POSTGRES, concurrency: 2 }, () => {
         objects(cluster, KIND, {
           ...setup,
           initial,
-          migrations: [{ from: initial, to: (old) => ({ ...old, amount: old.amount * 100 }) }],
+          migrations: [{ id: 'first', from: initial, to: (old) => ({ ...old, amount: old.amount * 100 }) }],
           methods: { read: (state) => state },
         }),
       )

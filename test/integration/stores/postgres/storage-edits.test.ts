@@ -25,7 +25,11 @@ const INITIAL: Wallet = {
 }
 const NOTE = '민수 \0 \ud83c'
 /** A second run would show in the amount. */
-const MIGRATION = { from: INITIAL, to: (old: Wallet): Wallet => ({ ...old, cents: old.cents * 100 }) }
+const MIGRATION = {
+  id: 'cents',
+  from: INITIAL,
+  to: (old: Wallet): Wallet => ({ ...old, cents: old.cents * 100 }),
+}
 const METHODS = {
   spend(wallet: Wallet): void {
     Object.assign(wallet, { cents: 5, note: NOTE })

@@ -21,7 +21,7 @@ function trialsOf(lateness: number[], to?: (old: Trial) => Trial) {
     objects(cluster, KIND, {
       ...setup,
       initial,
-      migrations: to && [{ from: initial, to }],
+      migrations: to && [{ id: 'first', from: initial, to }],
       methods: { begin: (trial) => (trial.endsAt = Date.now() + MINUTE_MS), read: (trial) => trial.endsAt },
       alarmAt: (trial) => trial.endsAt,
       alarm(trial) {

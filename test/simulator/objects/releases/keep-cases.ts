@@ -98,7 +98,7 @@ export function testKeep(start: StartService): void {
         objects(cluster, KIND, {
           ...setup,
           ...optionsOf(100),
-          migrations: [{ from: write(0), to: (old) => write(read(old) * 100) }],
+          migrations: [{ id: 'cents', from: write(0), to: (old) => write(read(old) * 100) }],
         })
       const service = await start(t)
       const first = await service.deploy(inEuros)
@@ -122,7 +122,7 @@ export function testKeep(start: StartService): void {
 
   test('counts the same migrations after initial has replaced open and keep', async (t) => {
     const migrations = [
-      { from: { amount: 0 }, to: (old: { amount: number }) => ({ amount: old.amount * 100 }) },
+      { id: 'cents', from: { amount: 0 }, to: (old: { amount: number }) => ({ amount: old.amount * 100 }) },
     ]
     const methods = { add: (wallet: { amount: number }, cents: number) => (wallet.amount += cents) }
     const withOpen = (cluster: Cluster, setup: Setup) =>

@@ -29,7 +29,7 @@ export const inCents = (cluster: Cluster, setup: Setup) =>
   objects(cluster, KIND, {
     ...setup,
     initial: { cents: 0 },
-    migrations: [{ from: { balance: 0 }, to: (old) => ({ cents: old.balance * 100 }) }],
+    migrations: [{ id: 'cents', from: { balance: 0 }, to: (old) => ({ cents: old.balance * 100 }) }],
     methods: {
       add(wallet, euros: number) {
         wallet.cents += euros * 100
@@ -116,7 +116,7 @@ export function testMigrations(start: StartService): void {
       objects(cluster, KIND, {
         ...setup,
         initial: { balance: 0, id: 0 },
-        migrations: [{ from: { balance: 0 }, to: (old) => ({ ...old, id: ++lastId }) }],
+        migrations: [{ id: 'id', from: { balance: 0 }, to: (old) => ({ ...old, id: ++lastId }) }],
         methods: { id: (wallet) => wallet.id },
       })
     const service = await start(t)
@@ -138,7 +138,9 @@ export function testMigrations(start: StartService): void {
       objects(cluster, KIND, {
         ...setup,
         initial: { amount: 0, note: '' },
-        migrations: [{ from: { amount: 0, note: '' }, to: (old) => ({ ...old, amount: old.amount * 100 }) }],
+        migrations: [
+          { id: 'cents', from: { amount: 0, note: '' }, to: (old) => ({ ...old, amount: old.amount * 100 }) },
+        ],
         methods: { add: (wallet, cents: number) => (wallet.amount += cents) },
       }),
     )
@@ -163,6 +165,7 @@ export function testMigrations(start: StartService): void {
     const euros: Euros = { balance: 0, coupon: 10, fees: { open: 2 } }
     const cents: Cents = { cents: 0, voucher: 1_000, fees: { open: 200 }, visits: [new Date(1)] }
     const toCents = {
+      id: 'cents',
       from: euros,
       to: ({ balance, coupon, fees }: Euros) => ({
         cents: balance * 100,
@@ -189,7 +192,11 @@ export function testMigrations(start: StartService): void {
         initial: { ...cents, visits: [] as { at: number }[], level: 1 },
         migrations: [
           toCents,
-          { from: cents, to: (old) => ({ ...old, visits: old.visits.map((at) => ({ at: at.getTime() })) }) },
+          {
+            id: 'visits',
+            from: cents,
+            to: (old) => ({ ...old, visits: old.visits.map((at) => ({ at: at.getTime() })) }),
+          },
         ],
         methods: { read: (wallet) => wallet },
       }),
@@ -216,6 +223,7 @@ export function testMigrations(start: StartService): void {
         initial: { cents: 0 },
         migrations: [
           {
+            id: 'cents',
             from: { balance: 0 },
             to(old) {
               old.balance *= 100
@@ -242,12 +250,54 @@ export function testMigrations(start: StartService): void {
       objects(cluster, KIND, {
         ...setup,
         initial: { ...defaults, cents: 0 },
-        migrations: [{ from: { balance: 0 }, to: (old) => ({ ...defaults, cents: old.balance * 100 }) }],
+        migrations: [
+          { id: 'cents', from: { balance: 0 }, to: (old) => ({ ...defaults, cents: old.balance * 100 }) },
+        ],
         methods: { tag: (wallet, tag: string) => wallet.tags.push(tag) },
       }),
     )
     await service.expect((key) => second.get(key).tag(key), 1)
     assert.deepEqual(defaults, { tags: [] })
+  })
+
+  test('keeps what a migration does not name, also a deletion, and lets it convert what it reads', async (t) => {
+    interface Former {
+      balance: number
+      discount?: number
+    }
+    const service = await start(t)
+    const first = (await service.deploy(editable({ balance: 0, coupon: 10, dropped: 1 }))).get('a')
+    await service.run(
+      Promise.all([first.set(['discount'], 2), first.set(['note'], '빈'), first.remove('coupon')]),
+    )
+    const to = (old: Former) => ({ cents: old.balance * 100, discount: (old.discount ?? 0) * 100 })
+    const second = await service.deploy((cluster, setup) =>
+      objects(cluster, KIND, {
+        ...setup,
+        initial: { cents: 0, discount: 0, coupon: 10 },
+        migrations: [{ id: 'cents', from: { balance: 0 }, to }],
+        methods: { read: (wallet) => wallet },
+      }),
+    )
+    const wanted = { cents: 0, discount: 200, dropped: 1, note: '빈' }
+    assert.deepEqual(await service.run(second.get('a').read()), wanted)
+  })
+
+  test('fails a key whose value a late migration would overwrite, until that uses both', async (t) => {
+    const service = await start(t)
+    await service.run((await service.deploy(editable({ cents: 0 }))).get('a').set(['cents'], 300))
+    const late = await service.deploy(inCents)
+    await assert.rejects(service.run(late.get('a').read()), /"cents".* state\.cents/)
+    const to = (old: { balance: number; cents?: number }) => ({ cents: (old.cents ?? 0) + old.balance * 100 })
+    const mended = await service.deploy((cluster, setup) =>
+      objects(cluster, KIND, {
+        ...setup,
+        initial: { cents: 0 },
+        migrations: [{ id: 'cents', from: { balance: 0 }, to }],
+        methods: { read: (wallet) => wallet.cents },
+      }),
+    )
+    assert.equal(await service.run(mended.get('a').read()), 300)
   })
 
   test('converts a state to another type', async (t) => {
@@ -257,7 +307,7 @@ export function testMigrations(start: StartService): void {
       objects(cluster, KIND, {
         ...setup,
         initial: { items: new Set<string>(), note: '' },
-        migrations: [{ from: [] as string[], to: (old) => ({ items: new Set(old) }) }],
+        migrations: [{ id: 'set', from: [] as string[], to: (old) => ({ items: new Set(old) }) }],
         methods: { read: (cart) => cart },
       }),
     )

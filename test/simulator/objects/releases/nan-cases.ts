@@ -132,7 +132,7 @@ export function testNaN(start: StartService): void {
       objects(cluster, KIND, {
         ...setup,
         initial: { root: 0 },
-        migrations: [{ from: { balance: 0 }, to: (old) => ({ root: Math.sqrt(old.balance) }) }],
+        migrations: [{ id: 'root', from: { balance: 0 }, to: (old) => ({ root: Math.sqrt(old.balance) }) }],
         methods: { read: (state) => state.root },
       }),
     )

@@ -11,20 +11,24 @@ const COUNTERS = { initial: { count: 0 }, methods: { add: (counter: { count: num
 test('throws at the start for wrong migrations, and names the entry', async (t) => {
   const { sim } = await simulateService(t, 'in memory')
   const { cluster } = sim.nodes[0]
-  const right = { from: { count: 0 }, to: (old: object) => old }
+  const right = { id: 'first', from: { count: 0 }, to: (old: object) => old }
   const define = (migrations: unknown) =>
     objects(cluster, KIND, { ...COUNTERS, migrations: Object(migrations) })
   assert.throws(() => define(right), { ...INVALID, message: /migrations/ })
   for (const wrong of [
     null,
     right.to,
-    { from: right.from },
-    { to: right.to },
-    { from: { at: new URL('http://127.0.0.1') }, to: right.to },
-    { from: right.from, to() {} },
-    { from: right.from, to: async (old: object) => old },
-    { from: right.from, to: () => ({ count: Symbol() }) },
-    { from: right.from, to: () => assert.fail('broken') },
+    { id: 'second', from: right.from },
+    { id: 'second', to: right.to },
+    { ...right, id: undefined },
+    { ...right, id: '' },
+    right,
+    { id: 'second', from: right.from, to: () => ({}) },
+    { id: 'second', from: { at: new URL('http://127.0.0.1') }, to: right.to },
+    { id: 'second', from: right.from, to() {} },
+    { id: 'second', from: right.from, to: async (old: object) => old },
+    { id: 'second', from: right.from, to: () => ({ count: Symbol() }) },
+    { id: 'second', from: right.from, to: () => assert.fail('broken') },
   ])
     assert.throws(() => define([right, wrong]), { ...INVALID, message: /migrations\[1\]/ })
   const saved = { open: () => ({ count: 0 }), save() {}, methods: COUNTERS.methods }
@@ -47,7 +51,7 @@ test('refuses to replace tags, limits and the set of options, and keeps the form
     { ...edited, storage: memoryStorage() },
     { ...edited, alarmAt: () => undefined, alarm() {} },
     { ...edited, initial: undefined, open: () => ({}), keep: () => 1 },
-    { ...edited, migrations: [{ from: {}, to() {} }] },
+    { ...edited, migrations: [{ id: 'second', from: {}, to() {} }] },
     { ...edited, replace: 'yes' },
     { ...edited, replace: false },
   ])
@@ -84,7 +88,7 @@ test('leaves objects and their streams open if a second evaluation has the same 
     objects(service.holder, 'feeds', {
       replace: true,
       initial: { count: 0 },
-      migrations: [{ from: { total: 0 }, to: (old) => ({ count: old.total }) }],
+      migrations: [{ id: 'second', from: { total: 0 }, to: (old) => ({ count: old.total }) }],
       methods: {
         async *follow() {
           for (const part of [1, 2]) yield new Promise((resolve) => setTimeout(resolve, 1_000, part))

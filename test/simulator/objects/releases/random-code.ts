@@ -18,7 +18,7 @@ export interface Feature {
 export interface Code {
   readonly name: string
   readonly features: readonly Feature[]
-  readonly migrations: readonly { from: State; to(state: State): State }[]
+  readonly migrations: readonly { id: string; from: State; to(state: State): State }[]
 }
 
 /** What each counter and coupon is worth at first. */
@@ -31,6 +31,7 @@ export const ROUND = 'round'
 
 const PARENTS = [[], [], ['stats'], ['stats', '깊이']]
 const CHANGES = ['add', 'add', 'drop', 'swap', 'field', 'rename', 'scale', 'wrap'] as const
+export type Change = (typeof CHANGES)[number]
 
 export const FIRST_CODE: Code = {
   name: 'first',
@@ -47,7 +48,7 @@ export function pick<Item>(random: Random, items: readonly Item[]): Item {
   return items[random.below(items.length)]
 }
 
-function valueAt(state: State, path: readonly string[]): unknown {
+export function valueAt(state: State, path: readonly string[]): unknown {
   return path.reduce<unknown>((part, name) => Object(part)[name], state)
 }
 
@@ -61,7 +62,7 @@ function setAt(state: State, path: readonly string[], value: unknown): void {
 }
 
 /** Deletes a property, and returns its value. */
-function takeAt(state: State, path: readonly string[]): unknown {
+export function takeAt(state: State, path: readonly string[]): unknown {
   const value = valueAt(state, path)
   delete Object(valueAt(state, path.slice(0, -1)))[path[path.length - 1]]
   return value
@@ -86,17 +87,23 @@ export function initialOf({ features }: Code): State {
 }
 
 /** `fills`: whether the library adds new properties, which it cannot do for a kind with `open`. */
-export function nextCode(last: Code, id: string, fills: boolean, random: Random): Code {
+export function nextCode(
+  last: Code,
+  id: string,
+  fills: boolean,
+  random: Random,
+  changes: readonly Change[] = CHANGES,
+): Code {
   const movable = last.features.filter(({ type, path }) => type !== 'field' && path[0] !== ROUND)
   const old = pick(random, movable)
-  const change = movable.length < 2 ? 'add' : pick(random, CHANGES)
+  const change = movable.length < 2 ? 'add' : pick(random, changes)
   const others = last.features.filter((feature) => feature !== old)
   const codeOf = (features: readonly Feature[], convert?: (state: State) => void): Code => {
     const to = (state: State): State => {
       convert?.(state)
       return state
     }
-    const added = convert === undefined ? [] : [{ from: initialOf(last), to }]
+    const added = convert === undefined ? [] : [{ id, from: initialOf(last), to }]
     return { name: `${id} (${change} ${old?.id})`, features, migrations: [...last.migrations, ...added] }
   }
   const moveTo = (path: readonly string[], factor = 1): Code =>

@@ -34,7 +34,7 @@ const IDLE_TIMEOUT_MS = 3_000
 const DECLINED = 'declined'
 
 /** What the calls of one key mean. */
-class Model {
+export class Model {
   /** The state has passed at least and at most so many migrations. */
   readonly passed = { least: 0, most: 0 }
   /** A key that no call has changed has no state, and so passes no migration. */
@@ -77,7 +77,7 @@ class Model {
   }
 }
 
-function define(cluster: Cluster, code: Code, sort: Sort, storage: ObjectStorage | undefined) {
+export function define(cluster: Cluster, code: Code, sort: Sort, storage: ObjectStorage | undefined) {
   const methods = {
     run(state: State, command: Command, isDeclined: boolean) {
       const result = execute(code, state, command)

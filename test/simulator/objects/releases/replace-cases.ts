@@ -13,7 +13,7 @@ const WITH_OPEN = {
   open: ({ state }: { state: Wallet | undefined }) => state ?? { amount: 0 },
   keep: (wallet: Wallet) => wallet,
 }
-const TO_CENTS = { from: { amount: 0 }, to: (old: Wallet) => ({ amount: old.amount * 100 }) }
+const TO_CENTS = { id: 'cents', from: { amount: 0 }, to: (old: Wallet) => ({ amount: old.amount * 100 }) }
 
 const methodsOf = (unit: number) => ({
   add(wallet: Wallet, euros: number) {
