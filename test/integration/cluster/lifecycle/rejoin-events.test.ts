@@ -1,6 +1,7 @@
 /** A service that joins by a call does not handle old events after its restart. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
+import { createConnection, createServer, type Socket } from 'node:net'
 import { type TestContext, test } from 'node:test'
 import type { Cluster } from 'folkmoot'
 import { connect } from 'folkmoot/client'
@@ -52,4 +53,45 @@ test("a client's join()", async (t) => {
   await seed.userEvent('new')
   await eventually('an event arrives', () => names.length > 0)
   assert.deepEqual(names, ['new'])
+})
+
+/** Another address of a member, at which its TCP responses wait for `release()`, as after a lost segment. */
+async function slowAddressOf(t: TestContext, port: number) {
+  const pairs: [near: Socket, far: Socket][] = []
+  const proxy = createServer((near) => {
+    const far = createConnection(port, '127.0.0.1')
+    for (const socket of [near, far]) socket.on('error', () => {})
+    near.pipe(far)
+    pairs.push([near, far])
+  }).listen(0, '127.0.0.1')
+  t.after(() => {
+    proxy.close()
+    for (const socket of pairs.flat()) socket.destroy()
+  })
+  await once(proxy, 'listening')
+  const address = proxy.address()
+  assert.ok(typeof address === 'object' && address !== null)
+  const release = () => {
+    for (const [near, far] of pairs) far.pipe(near)
+  }
+  return { address: `127.0.0.1:${address.port}`, release }
+}
+
+test("gossip that overtakes the seed's response", async (t) => {
+  const web = await tolerantMember(t, { nodeName: 'web' })
+  const names: string[] = []
+  web.on('user-event', ({ name }) => names.push(name))
+  const seed = await seedWithOldEvent(t)
+  const { address, release } = await slowAddressOf(t, seed.localMember().port)
+  const joined = web.join([address])
+  await once(seed, 'member-join')
+  await seed.userEvent('during')
+  await eventually('gossip brings an event', async () => {
+    return names.length > 0 || (await web.stats()).gossip['events.held'] > 0
+  })
+  release()
+  await joined
+  await seed.userEvent('new')
+  await eventually('the last event arrives', () => names.includes('new'))
+  assert.deepEqual(names, ['during', 'new'])
 })
