@@ -17,7 +17,6 @@ export const cluster = await Cluster.create({
   bind: BIND,
   advertise: ADVERTISE,
   directPort: Number(DIRECT_PORT),
-  rejoin: { maxInterval: 5000 },
   // Only the workers call setReady().
   ready: false,
   logger: { ...console, debug() {} },

@@ -1,10 +1,10 @@
 /**
  * The timing of every retry of a join. The options set the limits of each schedule:
  *
- *     target                  first delay          longest delay        owner
- *     a busy seed             200 ms               1.6 s                seed-dialer.ts
- *     the seeds               rejoin.minInterval   rejoin.maxInterval   rejoin.ts
- *     a random failed member  reconnectInterval    the same, no jitter  reconnect.ts
+ *     target                  first delay          longest delay                owner
+ *     a busy seed             200 ms               1.6 s                        seed-dialer.ts
+ *     the seeds               rejoin.minInterval   rejoin.maxInterval, or 5 s   rejoin.ts
+ *     a random failed member  reconnectInterval    the same, no jitter          reconnect.ts
  *
  * Nothing is due while an attempt is in flight, or after this member has begun to leave.
  */
