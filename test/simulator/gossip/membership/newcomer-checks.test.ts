@@ -1,4 +1,4 @@
-/** Above 33 members, a new member's port is not tested. */
+/** Above 33 members, the watchers of a new member do not check it. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { restingCluster } from './resting-cluster.ts'
