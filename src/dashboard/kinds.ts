@@ -1,5 +1,5 @@
 /** A kind of objects as the dashboard shows it. */
-import type { KindSummary } from '../cluster/object-kinds.ts'
+import type { KindSummary } from '../cluster/messaging/object-kinds.ts'
 import type { KindRecord } from './records.ts'
 
 export function kindRecord(name: string, summary: KindSummary): KindRecord {

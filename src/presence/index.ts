@@ -1,7 +1,8 @@
 /** `folkmoot/presence`: entries that live as long as the process that added them. */
-import { validateAddOn } from '../cluster/add-on-options.ts'
+
 import type { Cluster } from '../cluster/cluster.ts'
 import { assertCluster, INTERNALS } from '../cluster/internals.ts'
+import { validateAddOn } from '../cluster/messaging/add-on-options.ts'
 import { ClusterClosed, InvalidArgument } from '../errors/errors.ts'
 import { assertKnownOptions, throwIfAborted } from '../options/validation.ts'
 import type { StandardSchema } from '../typed/standard-schema.ts'

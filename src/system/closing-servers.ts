@@ -5,8 +5,8 @@
  *     closeDelay -> stop accepting -> `until` -> close idle and endless connections -> the last connection has closed
  */
 import { isPromise } from 'node:util/types'
-import { DESCRIBE_WAIT, type DrainOptions } from '../cluster/drain.ts'
-import { phrase, quote } from '../cluster/unfinished-work.ts'
+import { DESCRIBE_WAIT, type DrainOptions } from '../cluster/lifecycle/drain.ts'
+import { phrase, quote } from '../cluster/lifecycle/unfinished-work.ts'
 import { messageOf } from '../util/error-text.ts'
 import type { IsEndless, OpenRequest } from './http-connection.ts'
 import { HttpConnections } from './http-connections.ts'

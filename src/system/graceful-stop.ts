@@ -4,8 +4,8 @@
  *     drain, which closes the servers -> leave -> destroy their last connections -> shutdown -> `ended`
  */
 import nodeCluster from 'node:cluster'
-import { DEFAULT_DEADLINE_MS, type Drained, type DrainOptions } from '../cluster/drain.ts'
 import { type ClusterInternals, INTERNALS, showClusterWarning } from '../cluster/internals.ts'
+import { DEFAULT_DEADLINE_MS, type Drained, type DrainOptions } from '../cluster/lifecycle/drain.ts'
 import { messageOf } from '../util/error-text.ts'
 import { ClosingServers } from './closing-servers.ts'
 import { showWarning } from './event-loop.ts'

@@ -1,5 +1,5 @@
 /** The loops in this process with the same key, method and arguments. They share each read. */
-import type { Clock } from '../../cluster/object-hooks.ts'
+import type { Clock } from '../../cluster/messaging/object-hooks.ts'
 import { RequestFailed } from '../../errors/links.ts'
 import type { Reply, ReplyStream } from '../../links/types.ts'
 import { backoffDelay, withJitter } from '../../util/backoff.ts'

@@ -5,7 +5,7 @@
  * A bundle is only a way to send. Each kind numbers, repeats and orders its own parts (`kind-channel.ts`), and
  * no request waits for another, so a kind that has stopped holds up no other.
  */
-import type { Clock } from '../../cluster/object-hooks.ts'
+import type { Clock } from '../../cluster/messaging/object-hooks.ts'
 import type { Message, Reply, ReplyStream, Subscriber, Subscription } from '../../links/types.ts'
 import { BUNDLES_TOPIC, type BundledMessage, parseBundle } from '../protocol.ts'
 import { idOf, processOf } from './view.ts'

@@ -6,7 +6,7 @@
  * changes. After an error, for a large result and at a close, the read ends instead. Its update then has only the
  * key, and its process reads again.
  */
-import type { ObjectHooks } from '../../cluster/object-hooks.ts'
+import type { ObjectHooks } from '../../cluster/messaging/object-hooks.ts'
 import { processOf } from '../directory/view.ts'
 import { isPushed, WATCH_REFRESH_MS, type WatchUpdate } from '../protocol.ts'
 

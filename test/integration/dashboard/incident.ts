@@ -1,5 +1,5 @@
 /** A cluster in trouble: a failed member, jobs that wait, a presence that misses a member, and objects whose storage fails. */
-import type { KindSummary } from '../../../src/cluster/object-kinds.ts'
+import type { KindSummary } from '../../../src/cluster/messaging/object-kinds.ts'
 import { NO_WORKER_ADVICE } from '../../../src/links/monitoring/job-findings.ts'
 import { SimulatedCluster } from './simulated-cluster.ts'
 

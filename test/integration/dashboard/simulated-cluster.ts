@@ -6,7 +6,7 @@
 import type { Cluster } from '../../../src/cluster/cluster.ts'
 import type { ClusterEvent, MemberEvent } from '../../../src/cluster/event-types.ts'
 import { INTERNALS } from '../../../src/cluster/internals.ts'
-import type { KindSummary } from '../../../src/cluster/object-kinds.ts'
+import type { KindSummary } from '../../../src/cluster/messaging/object-kinds.ts'
 import type { JobSummary } from '../../../src/links/monitoring/job-monitor.ts'
 import type { LinkInfo } from '../../../src/links/types.ts'
 import type { Change, HistoryEntry } from '../../../src/mail/history-entry.ts'

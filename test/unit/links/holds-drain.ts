@@ -1,4 +1,4 @@
-import { type PendingWork, pendingWork } from '../../../src/cluster/pending-work.ts'
+import { type PendingWork, pendingWork } from '../../../src/cluster/lifecycle/pending-work.ts'
 import type { Links } from '../../../src/links/links.ts'
 
 /** The condition that a drain passes to `finishSending()`, in a process that has only links. */

@@ -5,7 +5,7 @@
  * Recent alarms and the backlog are read separately, and the backlog opens in small groups, each when the
  * last has begun. So a backlog, as after a restart of everything, neither starves new alarms nor floods the process.
  */
-import type { Clock } from '../../../cluster/object-hooks.ts'
+import type { Clock } from '../../../cluster/messaging/object-hooks.ts'
 import { messageOf } from '../../../util/error-text.ts'
 import type { DueKey, ObjectStorage } from '../../storage-types.ts'
 

@@ -5,7 +5,7 @@
  *
  * The times are those of `Date.now()`, as the application sees it.
  */
-import type { Clock } from '../../../cluster/object-hooks.ts'
+import type { Clock } from '../../../cluster/messaging/object-hooks.ts'
 import type { RunInContext } from '../../../util/async-context.ts'
 import { backoffDelay, withJitter } from '../../../util/backoff.ts'
 import { BoundedMap } from '../../../util/bounded-map.ts'

@@ -9,8 +9,8 @@ export interface PlantedBug extends Bug {
   isRolling?: true
 }
 
-const MESSAGING = 'src/cluster/messaging.ts'
-const DRAIN = 'src/cluster/drain.ts'
+const MESSAGING = 'src/cluster/messaging/messaging.ts'
+const DRAIN = 'src/cluster/lifecycle/drain.ts'
 const PUBLISH =
   'return sender.publish(topic, payload, to, { process: processId, headers, subject, audience })'
 const NEVER_UNDELIVERED = ['links.ending.mayLackSince(startedAt)', 'false'] as const

@@ -1,5 +1,5 @@
 /** The arguments that `presence()` and `objects()` have in common. */
-import { InvalidArgument } from '../errors/errors.ts'
+import { InvalidArgument } from '../../errors/errors.ts'
 
 /** The name of a presence or of a kind of objects becomes part of a topic, and the value of a metric's label. */
 const ADD_ON_NAME = /^[\w.:/-]{1,200}$/

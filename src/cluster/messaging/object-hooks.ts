@@ -2,10 +2,10 @@
  * Where `folkmoot/objects` and the facade meet. A call of an object can take several requests, so that layer
  * reports the span, the failure and the handler of a call by itself. A drain and a leave close its objects.
  */
-import type { Links } from '../links/links.ts'
-import { ReceivedMessage } from '../links/receiving/call.ts'
-import { DISPATCHER } from '../links/receiving/subscriptions.ts'
-import type { SendOptions } from '../links/sending/sender.ts'
+import type { Links } from '../../links/links.ts'
+import { ReceivedMessage } from '../../links/receiving/call.ts'
+import { DISPATCHER } from '../../links/receiving/subscriptions.ts'
+import type { SendOptions } from '../../links/sending/sender.ts'
 import type {
   Message,
   MessageHandler,
@@ -13,15 +13,15 @@ import type {
   ReplyStream,
   RequestTarget,
   Subscription,
-} from '../links/types.ts'
-import type { Settings } from '../options/options.ts'
-import type { RunInContext } from '../util/async-context.ts'
-import { bindStream } from '../util/bound-source.ts'
-import type { ActorClient } from './actor-client.ts'
-import type { MainThread } from './environment.ts'
-import type { HandlerFailed } from './event-types.ts'
-import type { Listeners } from './events/listeners.ts'
-import type { Lifecycle } from './lifecycle.ts'
+} from '../../links/types.ts'
+import type { Settings } from '../../options/options.ts'
+import type { RunInContext } from '../../util/async-context.ts'
+import { bindStream } from '../../util/bound-source.ts'
+import type { ActorClient } from '../actor-client.ts'
+import type { MainThread } from '../environment.ts'
+import type { HandlerFailed } from '../event-types.ts'
+import type { Listeners } from '../events/listeners.ts'
+import type { Lifecycle } from '../lifecycle/lifecycle.ts'
 import type { ObjectKinds } from './object-kinds.ts'
 import type { RetryContext } from './retried-call.ts'
 import { traceHandler, traceSend } from './tracing.ts'

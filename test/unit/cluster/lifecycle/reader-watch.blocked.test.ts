@@ -1,7 +1,7 @@
 /** The time that counts against an iterator which is read with `next()`. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ReaderWatch } from '../../../src/cluster/reader-watch.ts'
+import { ReaderWatch } from '../../../../src/cluster/lifecycle/reader-watch.ts'
 
 test('gives up a reader after 2 s of short turns, but not after one blocked turn', () => {
   const reader = { unread: 1, yielded: 0, isHandling: false, hasDiscarded: false, hasLoop: false }

@@ -1,6 +1,6 @@
 /** The contexts of the tracing channels, as applications see them. */
-import type { Reply } from '../links/types.ts'
-import type { Cluster } from './cluster.ts'
+import type { Reply } from '../../links/types.ts'
+import type { Cluster } from '../cluster.ts'
 import type { CallTrace, SendTrace } from './tracing.ts'
 
 /** The context of `tracingChannel('folkmoot:request')`. */

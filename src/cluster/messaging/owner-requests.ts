@@ -2,24 +2,24 @@
  * `requestOwner()`: a request to the owner of a key, which is repeated while ownership moves.
  * Each attempt is an ordinary request with its own span.
  */
-import { InvalidArgument } from '../errors/errors.ts'
-import { RequestFailed } from '../errors/links.ts'
-import type { Request } from '../links/sending/request.ts'
-import { DEFAULT_TIMEOUT_MS, type Sender, type SendOptions } from '../links/sending/sender.ts'
-import type { Reply, ReplyStream, RequestOptions } from '../links/types.ts'
-import type { Member } from '../mail/member.ts'
-import { assertKnownOptions } from '../options/validation.ts'
-import type { MainThread } from './environment.ts'
-import type { ServiceFilter } from './event-types.ts'
-import type { Lifecycle } from './lifecycle.ts'
+import { InvalidArgument } from '../../errors/errors.ts'
+import { RequestFailed } from '../../errors/links.ts'
+import type { Request } from '../../links/sending/request.ts'
+import { DEFAULT_TIMEOUT_MS, type Sender, type SendOptions } from '../../links/sending/sender.ts'
+import type { Reply, ReplyStream, RequestOptions } from '../../links/types.ts'
+import type { Member } from '../../mail/member.ts'
+import { assertKnownOptions } from '../../options/validation.ts'
+import type { MainThread } from '../environment.ts'
+import type { ServiceFilter } from '../event-types.ts'
+import type { Lifecycle } from '../lifecycle/lifecycle.ts'
 import {
   DRAINING_WITHOUT_OPTION,
   drainingMembers,
   type MemberLister,
   validateAllowDraining,
-} from './members/draining-members.ts'
-import { assertSelectsService, validateFilter } from './members/member-selection.ts'
-import { ownerOf } from './members/owner.ts'
+} from '../members/draining-members.ts'
+import { assertSelectsService, validateFilter } from '../members/member-selection.ts'
+import { ownerOf } from '../members/owner.ts'
 import { type CallResult, RetriedCall } from './retried-call.ts'
 import { traceSend } from './tracing.ts'
 

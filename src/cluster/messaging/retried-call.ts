@@ -2,14 +2,14 @@
  * A call whose request is repeated while it has not run: `requestOwner()`, and the call of an object. A subclass
  * chooses the receiver and the pause. Only the failure of the whole call is counted.
  */
-import { ClusterClosed } from '../errors/errors.ts'
-import { RequestFailed } from '../errors/links.ts'
-import { payloadStart } from '../links/frames/protocol.ts'
-import type { Keeper, Request } from '../links/sending/request.ts'
-import type { Sender, SendOptions } from '../links/sending/sender.ts'
-import type { Reply, ReplyStream, RequestTarget } from '../links/types.ts'
-import { type Deferred, deferred } from '../util/deferred.ts'
-import type { Lifecycle } from './lifecycle.ts'
+import { ClusterClosed } from '../../errors/errors.ts'
+import { RequestFailed } from '../../errors/links.ts'
+import { payloadStart } from '../../links/frames/protocol.ts'
+import type { Keeper, Request } from '../../links/sending/request.ts'
+import type { Sender, SendOptions } from '../../links/sending/sender.ts'
+import type { Reply, ReplyStream, RequestTarget } from '../../links/types.ts'
+import { type Deferred, deferred } from '../../util/deferred.ts'
+import type { Lifecycle } from '../lifecycle/lifecycle.ts'
 
 export interface RetryContext {
   readonly sender: Sender

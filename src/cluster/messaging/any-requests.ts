@@ -1,16 +1,16 @@
 /** `requestAny()`: validates the options, and selects the members whose processes may take a job. */
-import type { WorkerQuery } from '../links/sending/job-queue.ts'
-import type { SendOptions } from '../links/sending/sender.ts'
-import type { Reply, ReplyStream, RequestOptions } from '../links/types.ts'
-import { DRAIN_TAG, STALL_TAG } from '../options/reserved-tags.ts'
-import { assertKnownOptions } from '../options/validation.ts'
-import type { MemberFilter } from './event-types.ts'
+import type { WorkerQuery } from '../../links/sending/job-queue.ts'
+import type { SendOptions } from '../../links/sending/sender.ts'
+import type { Reply, ReplyStream, RequestOptions } from '../../links/types.ts'
+import { DRAIN_TAG, STALL_TAG } from '../../options/reserved-tags.ts'
+import { assertKnownOptions } from '../../options/validation.ts'
+import type { MemberFilter } from '../event-types.ts'
 import {
   DRAINING_WITHOUT_OPTION,
   drainingMembers,
   validateAllowDraining,
-} from './members/draining-members.ts'
-import { keyOf, validateFilter } from './members/member-selection.ts'
+} from '../members/draining-members.ts'
+import { keyOf, validateFilter } from '../members/member-selection.ts'
 import type { OwnerRequestContext } from './owner-requests.ts'
 import { traceSend } from './tracing.ts'
 

@@ -1,5 +1,5 @@
 /** Tells a drain whether the loops over `messages()` and `events()` still have work, and which have lost some. */
-import type { MessageReader } from '../util/async-queue.ts'
+import type { MessageReader } from '../../util/async-queue.ts'
 
 /** A drain stops waiting for an iterator without a `for await` loop that has yielded nothing for this long. */
 const READER_TIMEOUT_MS = 2_000

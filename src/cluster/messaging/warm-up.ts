@@ -1,10 +1,10 @@
 /** The arguments of `warmUp()`. `links/warm-up.ts` does the work. */
-import { InvalidArgument } from '../errors/errors.ts'
-import type { Links } from '../links/links.ts'
-import type { Member } from '../mail/member.ts'
-import { assertKnownOptions, throwIfAborted } from '../options/validation.ts'
-import { linkedController } from '../util/abort-signals.ts'
-import type { MemberFilter } from './event-types.ts'
+import { InvalidArgument } from '../../errors/errors.ts'
+import type { Links } from '../../links/links.ts'
+import type { Member } from '../../mail/member.ts'
+import { assertKnownOptions, throwIfAborted } from '../../options/validation.ts'
+import { linkedController } from '../../util/abort-signals.ts'
+import type { MemberFilter } from '../event-types.ts'
 
 /** The members whose links are warmed up. Unless you pass `ready`, they must be ready. */
 export interface WarmUpOptions extends MemberFilter {

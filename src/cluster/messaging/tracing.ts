@@ -1,12 +1,12 @@
 /** What requests, published messages and handlers publish on their tracing channels. */
-import { InvalidArgument } from '../errors/errors.ts'
-import { MessageTooLarge, RequestFailed } from '../errors/links.ts'
-import { Parts, type StreamEnd } from '../links/sending/stream-readers.ts'
-import type { Message, MessageHandler, MessageHeaders, RequestTarget } from '../links/types.ts'
-import { BoundSource } from '../util/bound-source.ts'
-import { isPlainObject } from '../util/plain-object.ts'
-import { isThenable } from '../util/thenable.ts'
-import type { TracingChannel } from './environment.ts'
+import { InvalidArgument } from '../../errors/errors.ts'
+import { MessageTooLarge, RequestFailed } from '../../errors/links.ts'
+import { Parts, type StreamEnd } from '../../links/sending/stream-readers.ts'
+import type { Message, MessageHandler, MessageHeaders, RequestTarget } from '../../links/types.ts'
+import { BoundSource } from '../../util/bound-source.ts'
+import { isPlainObject } from '../../util/plain-object.ts'
+import { isThenable } from '../../util/thenable.ts'
+import type { TracingChannel } from '../environment.ts'
 
 /** All events of one call get the same object. `Owner` is the `Cluster`, which imports this file. */
 interface Trace<Result, Owner = unknown> {

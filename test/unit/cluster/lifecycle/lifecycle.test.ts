@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict'
 import { getEventListeners } from 'node:events'
 import { describe, type TestContext, test } from 'node:test'
-import { Lifecycle } from '../../../src/cluster/lifecycle.ts'
-import { ActorExited, InvalidArgument } from '../../../src/errors/errors.ts'
-import { SeededRandom } from '../../../src/util/random.ts'
-import { VirtualTime } from '../stores/virtual-time.ts'
+import { Lifecycle } from '../../../../src/cluster/lifecycle/lifecycle.ts'
+import { ActorExited, InvalidArgument } from '../../../../src/errors/errors.ts'
+import { SeededRandom } from '../../../../src/util/random.ts'
+import { VirtualTime } from '../../stores/virtual-time.ts'
 
 const FOREVER_MS = 100_000_000
 const TURN_MS = 100

@@ -1,8 +1,8 @@
 /** Names the work that a drain or a shutdown has left unfinished, for their warnings. */
-import type { Links } from '../links/links.ts'
-import type { MessageReader } from '../util/async-queue.ts'
-import { printable } from '../util/printable.ts'
-import type { Handlers } from './events/handler-threads.ts'
+import type { Links } from '../../links/links.ts'
+import type { MessageReader } from '../../util/async-queue.ts'
+import { printable } from '../../util/printable.ts'
+import type { Handlers } from '../events/handler-threads.ts'
 
 /** Of each kind of work, a warning has this many names, and counts the others. */
 const MAX_NAMES = 3
