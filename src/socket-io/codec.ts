@@ -22,6 +22,11 @@ const packr = new Packr({ useRecords: false, encodeUndefinedAsNil: true })
 const decoder = new PlainDecoder({ mapsAsObjects: true, copyBuffers: true })
 let scratch = Buffer.alloc(0)
 
+export interface Decoded {
+  readonly message: WireMessage
+  readonly text: string
+}
+
 /** What one message contains. */
 interface Tally {
   /** The length of its JSON texts. */
@@ -55,7 +60,7 @@ export function senderOf(payload: Uint8Array): string {
  * Binary values become Buffers, as they do between a client and a server. The result shares no memory
  * with the payload. Throws for any other payload.
  */
-export function decode(payload: Uint8Array): { message: WireMessage; text: string } {
+export function decode(payload: Uint8Array): Decoded {
   const body = bufferOf(payload).subarray(ID_BYTES)
   const { value, length } = decoder.decodeFirst(body)
   const text = body.toString(undefined, length)

@@ -49,7 +49,7 @@ export async function createAdapter(cluster: Cluster, options: AdapterOptions = 
     const settings = namespace.server._opts
     if (settings === undefined) throw new InvalidArgument('createAdapter: Socket.IO 4.6 or later is required')
     if (settings.connectionStateRecovery) {
-      endpoint.showWarning('connectionStateRecovery is not supported, so clients reconnect as new sessions')
+      endpoint.warn('connectionStateRecovery is not supported, so clients reconnect as new sessions')
       // Socket.IO would otherwise turn each `socket.emit()` into a broadcast to all servers.
       settings.connectionStateRecovery = undefined
     }
