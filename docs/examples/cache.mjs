@@ -41,6 +41,7 @@ const cluster = await Cluster.create({
   tags,
   bind: `${HOST}:${CLUSTER_PORT}`,
   seeds: SEEDS?.split(','),
+  ready: false,
 })
 
 /** Promises, so that concurrent requests share one read, and an invalidation also discards a read in flight. */
@@ -61,8 +62,21 @@ function load(key) {
 cluster.subscribe('get', (message) => load(message.text()))
 cluster.subscribe('forget', (message) => entries.delete(message.text()))
 cluster.on('user-event', (event) => event.name === 'invalidate' && entries.delete(event.text()))
-// A writer can crash between its write and its event. Any key may be affected, whichever members are named.
-cluster.on('resync', () => entries.clear())
+cluster.on('owners-changed', () => {
+  const { name } = cluster.localMember()
+  for (const key of entries.keys()) if (cluster.owner(key, { tags })?.name !== name) entries.delete(key)
+})
+
+// An invalidation may have been missed, for any key. The exception is the join of a member that has not written
+// yet. After a failure, a join can also be the end of a network partition.
+let followsFailure = false
+cluster.on('resync', ({ causes, members }) => {
+  const mayHaveWritten = cluster
+    .members({ tags, ready: true })
+    .some(({ name }) => members?.includes(name) ?? true)
+  if (mayHaveWritten || followsFailure || causes.some((cause) => cause !== 'member-join')) entries.clear()
+  followsFailure = causes.includes('member-failed')
+})
 
 /** @param {string} key */
 async function get(key) {
@@ -103,4 +117,6 @@ const server = createServer(async (request, response) => {
 })
 
 handleSignals(cluster, { server })
+await cluster.warmUp({ tags })
+await cluster.setReady()
 server.listen(Number(PORT), HOST, () => console.log(`${NAME} is ready at http://${HOST}:${PORT}`))

@@ -19,7 +19,7 @@ import type { HttpClientFunctions } from '../../../support/programs/http-client.
 import { http, type Instance, rollingRestart, skip, startCluster, startInstances } from './instances.ts'
 import { FOLKMOOT_KEY } from './programs.ts'
 
-const KEYS = Array.from({ length: 9 }, (_, i) => `key-${i}`)
+const KEYS = Array.from({ length: 20 }, (_, i) => `key-${i}`)
 
 const readsOf = ({ output }: Instance, key: string) => output.split(` reads ${key}\n`).length - 1
 
@@ -50,6 +50,32 @@ test('reads each key once, and stays current through a rolling restart and a kil
   await update(instances.slice(0, 2), 'killed')
 })
 
+test('keeps its entries at a join, and serves nothing stale after the scale-in', { skip }, async (t) => {
+  const instances = await startInstances(t, 'cache', { count: 4, hasBystanders: false })
+  const [staying, added] = [instances.slice(0, 2), instances.slice(2)]
+  for (const instance of added) await instance.stop()
+  const keys = Array.from({ length: 60 }, (_, i) => `row-${i}`)
+  const readAll = ({ url }: Instance) => Promise.all(keys.map((key) => http('GET', `${url}/${key}`)))
+  const writeAll = ({ url }: Instance, value: string) =>
+    Promise.all(keys.map((key) => http('PUT', `${url}/${key}?value=${value}`)))
+  const readsAt = (some: Instance[]) =>
+    some.reduce((sum, one) => sum + keys.reduce((count, key) => count + readsOf(one, key), 0), 0)
+  await readAll(staying[0])
+  await eventually('one read of each key', () => readsAt(staying) === keys.length)
+
+  for (const instance of added) await instance.start()
+  await eventually('reads at both new instances', async () => {
+    for (const instance of instances) await readAll(instance)
+    return added.every((instance) => readsAt([instance]) > 0)
+  })
+  // Only the keys that have moved are read again, by their new owners.
+  assert.equal(readsAt(staying), keys.length)
+
+  await writeAll(added[0], 'new')
+  for (const instance of added) await instance.stop()
+  for (const instance of staying) assert.deepEqual(new Set(await readAll(instance)), new Set(['new']))
+})
+
 test('drops an entry whose writer crashed before its event, and restarted at once', { skip }, async (t) => {
   const DATABASE = folderOf(t)
   const { instances, bystanders } = await startCluster(t, 'cache', { env: { DATABASE } })
@@ -78,26 +104,36 @@ async function httpIn(t: TestContext, { namespace }: NetworkNamespace): Promise<
   return (method, url) => calls.call('http', method, url)
 }
 
-test('drops an entry whose invalidation was lost in a partition', { skip: withoutNamespaces }, async (t) => {
+/** The first `cutOffCount` instances are on one side, and two more on the other. */
+async function losesInvalidation(t: TestContext, cutOffCount: number): Promise<void> {
   const network = new VirtualNetwork(t)
-  const namespaces = [network.add(), network.add(), network.add()]
+  const namespaces = Array.from({ length: cutOffCount + 2 }, () => network.add())
   const http = await httpIn(t, network.bridge)
   const { instances, bystanders } = await startCluster(t, 'cache', {
     namespaces,
     env: { FOLKMOOT_KEY },
     access: { encryptionKeys: [FOLKMOOT_KEY] },
   })
-  const [cutOff, writer, other] = instances
+  const [cutOff, [writer, other]] = [instances[0], instances.slice(cutOffCount)]
+  const side = instances.slice(0, cutOffCount)
   const key = await eventually('a key of the first instance', async () => {
     for (const key of KEYS) await http('GET', `${other.url}/${key}`)
     return KEYS.find((key) => readsOf(cutOff, key) > 0)
   })
   const read = ({ url }: Instance) => http('GET', `${url}/${key}`)
 
-  network.drop({ from: namespaces[0] }, { to: namespaces[0] })
+  network.drop(
+    ...namespaces.slice(0, cutOffCount).flatMap((near) =>
+      namespaces.slice(cutOffCount).flatMap((far) => [
+        { from: near, to: far },
+        { from: far, to: near },
+      ]),
+    ),
+  )
   // An instance caches only the keys that it owns, so this shows that it has detected both failures.
-  await eventually('the instance owns every key', async () => {
-    const reads = () => KEYS.reduce((sum, key) => sum + readsOf(cutOff, key), 0)
+  await eventually('its side owns every key', async () => {
+    const reads = () =>
+      side.reduce((sum, one) => sum + KEYS.reduce((count, key) => count + readsOf(one, key), 0), 0)
     const readAll = () => Promise.all(KEYS.map((key) => http('GET', `${cutOff.url}/${key}`)))
     await readAll()
     const before = reads()
@@ -119,4 +155,14 @@ test('drops an entry whose invalidation was lost in a partition', { skip: withou
   await writer.start()
   for (const instance of [cutOff, writer])
     await eventually(`the last value at ${instance.name}`, async () => (await read(instance)) === 'last')
-})
+}
+
+for (const [count, side] of [
+  [1, 'one instance'],
+  [2, 'two instances'],
+] as const)
+  test(
+    `drops an entry whose invalidation was lost in a partition of ${side}`,
+    { skip: withoutNamespaces },
+    (t) => losesInvalidation(t, count),
+  )
