@@ -14,27 +14,34 @@ const PROGRAM = blockWith('README.md', 'member-failed')
 const commands = blocksOf('README.md').find(({ code }) => code.startsWith('serf agent')) ?? assert.fail()
 
 /** The agent's ports are fixed, so it gets an address of its own. */
-async function startBoth(t: TestContext) {
+async function startBoth(t: TestContext, program = PROGRAM) {
   const ip = freshIp()
   const [serf, node] = commands.code.split('\n').map((line) => line.replace('127.0.0.1', ip).split(' '))
-  const agent = launch(t, [...serf, `-rpc-addr=${ip}:${await freePort(ip)}`], {})
+  const rpc = `-rpc-addr=${ip}:${await freePort(ip)}`
+  const agent = launch(t, [...serf, rpc], {})
   await agent.prints(/Log data will now stream/)
-  const member = start(t, PROGRAM, { args: node.slice(2) })
+  const member = start(t, program, { args: node.slice(2) })
   await member.prints(/^joined: go$/m)
   await agent.prints(/EventMemberJoin: js /)
-  return { agent, member }
+  return { agent, member, rpc }
 }
 
 test('prints what the README shows, and then the leave of the agent', { skip }, async (t) => {
   const { agent, member } = await startBoth(t)
-  await member.prints(/^\[ 'go: .*\]$/m)
-  // On a busy machine, a list can precede the join.
-  const shown = member.output().replaceAll("[ 'js: alive' ]\n", '').split('\n', 4).join('\n')
-  assert.match(shown, patternOf(commands.output ?? assert.fail()))
+  assert.match(member.output(), patternOf(commands.output ?? assert.fail()))
 
   agent.child.kill('SIGINT')
   await member.prints(/^left: go$/m)
-  await member.prints(/^\[ 'go: left', 'js: alive' \]$/m)
+})
+
+test('exchanges events and queries with the agent', { skip }, async (t) => {
+  const { agent, member, rpc } = await startBoth(t, PROGRAM + blockWith('README.md', 'userEvent('))
+  await member.prints(/^event: deploy v2$/m)
+  await member.prints(/^js v\d+/m)
+  await agent.prints(/Received event: user-event: deploy/)
+  await launch(t, ['serf', 'event', rpc, 'restart', '지금'], {}).exits(0)
+  await member.prints(/^event: restart 지금$/m)
+  await launch(t, ['serf', 'query', rpc, 'version'], {}).prints(/Response from 'js': v\d+/)
 })
 
 test('reports an agent that is killed as failed', { skip }, async (t) => {

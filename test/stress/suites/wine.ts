@@ -74,8 +74,8 @@ describe('Node.js for Windows', { skip: withoutProgram('wine') || withoutNamespa
     assert.match(output, /member-join +bert.*greeting: hello.*member-failed +cleo.*leaving/s)
   })
 
-  test("runs the README's first program", async (t) => {
-    const first = blocksOf('README.md').find(({ info }) => info === 'js')
+  test("runs the README's program with objects", async (t) => {
+    const first = blocksOf('README.md').find(({ code }) => code.includes('objects('))
     assert.ok(first?.output !== undefined, 'the README shows a program and its output')
     const running = node(program('first.mjs', first.code), 'one')
     t.after(() => running.kill())

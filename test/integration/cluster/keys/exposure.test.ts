@@ -35,9 +35,9 @@ describe('on two hosts', { skip: withoutNamespaces }, () => {
     const [first, second, third] = [network.add(), network.add(), network.add()]
     const env = { FOLKMOOT_KEY: (await run('folkmoot', ['keygen'])).stdout }
     const one = start(t, FIRST, { args: ['one'], env, namespace: first.namespace })
-    await one.prints(/^1$/m)
+    await one.prints(/^joined: one$/m)
     const two = start(t, FIRST, { args: ['two', first.ip], env, namespace: second.namespace })
-    assert.notEqual(await two.prints(/^\d+$/m), '1', 'it continues the count of the first host')
+    await Promise.all([one.prints(/^joined:.* two/m), two.prints(/^joined:.* one/m)])
 
     const code = `import { Cluster } from 'folkmoot'
       const cluster = await Cluster.create({ nodeName: 'stranger', trustedNetwork: true })
