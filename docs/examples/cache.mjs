@@ -5,6 +5,7 @@
  *     curl http://127.0.0.1:3002/color
  */
 import { randomUUID } from 'node:crypto'
+import { once } from 'node:events'
 import { mkdir, readFile, rename, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import { join } from 'node:path'
@@ -117,6 +118,7 @@ const server = createServer(async (request, response) => {
 })
 
 handleSignals(cluster, { server })
+await once(server.listen(Number(PORT), HOST), 'listening')
 await cluster.warmUp({ tags })
 await cluster.setReady()
-server.listen(Number(PORT), HOST, () => console.log(`${NAME} is ready at http://${HOST}:${PORT}`))
+console.log(`${NAME} is ready at http://${HOST}:${PORT}`)

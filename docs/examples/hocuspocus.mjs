@@ -1,4 +1,5 @@
 /** Collaborative editing on several instances, without Redis. See the guide "Recipes for objects". */
+import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { Cluster, handleSignals } from 'folkmoot'
 import pg from 'pg'
@@ -13,6 +14,7 @@ const cluster = await Cluster.create({
   nodeName: NAME,
   bind: `${HOST}:${CLUSTER_PORT}`,
   seeds: SEEDS?.split(','),
+  ready: false,
 })
 
 const onUpgrade = collaboration(cluster, pool, {
@@ -23,4 +25,7 @@ const onUpgrade = collaboration(cluster, pool, {
 })
 const server = createServer((_, response) => response.writeHead(404).end()).on('upgrade', onUpgrade)
 handleSignals(cluster, { server, ended: () => pool.end() })
-server.listen(Number(PORT), HOST, () => console.log(`${NAME} is ready`))
+await once(server.listen(Number(PORT), HOST), 'listening')
+await cluster.warmUp()
+await cluster.setReady()
+console.log(`${NAME} is ready`)

@@ -7,11 +7,12 @@ const { ENVIRONMENT, SEEDS, NAME, ADVERTISE } = env
 const { SHARE = 'web', BIND = '[::]:7946', DIRECT_PORT = '7947' } = env
 if (!ENVIRONMENT || !SEEDS) throw new Error('Set ENVIRONMENT and SEEDS')
 
+// The host process needs the tags too, so that the member has them before a worker is ready.
+export const tags = { role: 'web' }
 export const cluster = await Cluster.create({
   share: SHARE,
   nodeName: NAME,
-  // The host process needs the tags too, so that the member has them before a worker is ready.
-  tags: { role: 'web' },
+  tags,
   label: `web.${ENVIRONMENT}`,
   seeds: SEEDS.split(','),
   bind: BIND,

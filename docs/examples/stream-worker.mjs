@@ -12,6 +12,7 @@ const cluster = await Cluster.create({
   tags: { role: 'writer' },
   bind: `${HOST}:${CLUSTER_PORT}`,
   seeds: SEEDS?.split(','),
+  ready: false,
 })
 
 /**
@@ -39,4 +40,6 @@ async function* answer(prompt, signal) {
 cluster.subscribe('answer', (message) => answer(message.text(), message.signal), { concurrency: 2 })
 // The deadline is longer than the gateway's timeout, so a drain cuts off no job.
 handleSignals(cluster, { drain: { deadline: 110_000 } })
+await cluster.warmUp()
+await cluster.setReady()
 console.log(`${NAME} is ready`)

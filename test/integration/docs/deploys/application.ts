@@ -77,5 +77,5 @@ const CLOSING_HOOKS = {
 
 export function withApplication(code: string, hook: keyof typeof CLOSING_HOOKS = 'comment'): string {
   const [text, replacement] = CLOSING_HOOKS[hook]
-  return edit(edit(code, text, replacement), /^ *(await )?cluster\.setReady\(\)/m, `${APPLICATION}$&`)
+  return edit(edit(code, text, replacement), /^ *await cluster\.warmUp\(/m, `${APPLICATION}$&`)
 }

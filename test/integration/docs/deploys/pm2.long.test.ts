@@ -66,7 +66,7 @@ describe('PM2 fails no call', { skip, concurrency: 2 }, () => {
 
   for (const [name, text, hook, path, processes] of PROGRAMS)
     test(`at a reload of the service with ${name} in cluster mode`, async (t) => {
-      const code = edit(withApplication(text, hook), /hostStall: .*/, 'share: env.SHARE,')
+      const code = edit(withApplication(text, hook), 'ready: false,', '$& share: env.SHARE,')
       const { deploy, runCommands, assertDrained, pm2 } = await prepare(t, 'server.mjs', code)
       await runCommands(`${START_SERVER} -i ${processes}`)
       await deploy.assertReloads(processes, () => runCommands('pm2 reload server'), path)

@@ -17,7 +17,7 @@ import { Deploy, ENV } from './deploy.ts'
 const SERVER = withApplication(textOf('docs/examples/server.mjs'))
 const UNITS = [
   ['the unit', GUIDE, SERVER],
-  ['the template', 'docs/guide/shared-member.md', edit(SERVER, /hostStall: .*/, 'share: env.SHARE,')],
+  ['the template', 'docs/guide/shared-member.md', edit(SERVER, 'ready: false,', '$& share: env.SHARE,')],
 ]
 
 const settingOf = (unit: string, name: string) => new RegExp(`^${name}=(.*)$`, 'm').exec(unit)?.[1]

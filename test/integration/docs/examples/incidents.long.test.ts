@@ -7,6 +7,7 @@ import { eventually } from '../../../support/eventually.ts'
 import { addressOf } from '../../../support/local.ts'
 import { tolerantMember } from '../../../support/members.ts'
 import { PostgresServer, sql, WITHOUT_POSTGRES } from '../../../support/servers/postgres-server.ts'
+import { edit } from '../deploys/application.ts'
 import { textOf } from '../pages.ts'
 import { http, put, skip as withoutLinux } from './instances.ts'
 import { FOLKMOOT_KEY, onLoopback, PRODUCTION_ACCESS, recipe, start } from './programs.ts'
@@ -44,13 +45,46 @@ async function startInstance(
   return { ...app, url }
 }
 
-test('serves all users while instances hang, and doctor names these', { skip }, async (t) => {
+async function assertAllRead(url: string, users: readonly string[]): Promise<void> {
+  // A call that reaches the hung holder before it counts as silent fails at its timeout.
+  const read = (id: string) => http('GET', `${url}/users/${id}`).catch(() => undefined)
+  for (const [id, text] of await Promise.all(
+    users.map(async (id) => [id, (await read(id)) ?? (await read(id))]),
+  ))
+    assert.equal(text, JSON.stringify({ id }))
+}
+
+test('serves all users while an instance hangs', { skip }, async (t) => {
+  const operator = await startOperator(t)
+  const database = (await PostgresServer.start(t)).url()
+  const [healthy, hung] = await Promise.all([
+    startInstance(t, operator, database, 'healthy', FASTIFY),
+    startInstance(
+      t,
+      operator,
+      database,
+      'hung',
+      FASTIFY,
+      `process.getBuiltinModule('node:fs').writeSync(1, 'it hangs\\n'); ${HANG}`,
+    ),
+  ])
+  const users = Array.from({ length: 30 }, (_, id) => `${id}`)
+  for (const id of users) await put(`${healthy.url}/users/${id}`, { id })
+  hung.child.kill('SIGUSR2')
+  await hung.prints(/it hangs/)
+  await assertAllRead(healthy.url, users)
+})
+
+test("with hostStall: { action: 'tag' }, keys leave hung instances, and doctor names these", {
+  skip,
+}, async (t) => {
+  const tagging = (code: string) => edit(code, 'ready: false,', "$& hostStall: { action: 'tag' },")
   const operator = await startOperator(t)
   const database = (await PostgresServer.start(t)).url()
   const [healthy, ...hung] = await Promise.all([
     startInstance(t, operator, database, 'healthy', FASTIFY),
-    startInstance(t, operator, database, 'fastify', FASTIFY, HANG),
-    startInstance(t, operator, database, 'server', textOf('docs/examples/server.mjs'), HANG),
+    startInstance(t, operator, database, 'fastify', tagging(FASTIFY), HANG),
+    startInstance(t, operator, database, 'server', tagging(textOf('docs/examples/server.mjs')), HANG),
   ])
   const users = Array.from({ length: 30 }, (_, id) => `${id}`)
   const owners = () => new Set(users.map((id) => operator.owner(id, { tags: {} })?.name))
@@ -64,12 +98,7 @@ test('serves all users while instances hang, and doctor names these', { skip }, 
     ({ text }) => text === 'its event loop is blocked',
   )
   assert.deepEqual(stalls.map(({ about }) => about).sort(), ['fastify', 'server'])
-  // A call that reaches the hung holder before it counts as silent fails at its timeout.
-  const read = (id: string) => http('GET', `${healthy.url}/users/${id}`).catch(() => undefined)
-  for (const [id, text] of await Promise.all(
-    users.map(async (id) => [id, (await read(id)) ?? (await read(id))]),
-  ))
-    assert.equal(text, JSON.stringify({ id }))
+  await assertAllRead(healthy.url, users)
 })
 
 test('stops serving a user that was changed outside the cluster', { skip }, async (t) => {

@@ -11,6 +11,7 @@ import { pair, withoutNamespaces } from '../../../support/networks/virtual-netwo
 import { inNamespace, NetworkNamespace } from '../../../support/processes/namespaces.ts'
 import { withoutProgram } from '../../../support/tools.ts'
 import { startLocal } from '../../workers/share/local-members.ts'
+import { edit } from '../deploys/application.ts'
 import { blocksOf, textOf } from '../pages.ts'
 import { startBystanders } from './bystanders.ts'
 import { http, skip } from './instances.ts'
@@ -33,6 +34,18 @@ describe('deployment', { skip, concurrency: 2 }, () => {
     await server.exits(0)
     await peer.waitFor({ name: 'web', status: 'left' }, 1)
   })
+
+  for (const step of ['warmUp', 'setReady'])
+    test(`the server leaves and exits with 0 at a signal during ${step}()`, async (t) => {
+      const [peer, { env }] = [await startPeer(t), await onLoopback()]
+      const signal = "process.kill(process.pid, 'SIGTERM')\n$&"
+      const code = edit(textOf('docs/examples/server.mjs'), `await cluster.${step}(`, signal)
+      const settings = { ENVIRONMENT: 'production', FOLKMOOT_KEY, DRAIN_DELAY_MS: '0' }
+      const server = start(t, code, { env: { ...env, ...settings, NAME: 'web', SEEDS: addressOf(peer) } })
+      await server.exits(0)
+      assert.doesNotMatch(server.output(), /Error/)
+      await peer.waitFor({ name: 'web', status: 'left' }, 1)
+    })
 
   test('the server stays apart from another environment that a stale name leads to', async (t) => {
     const [staging, { url, env }] = [await startPeer(t, 'web.staging'), await onLoopback()]
