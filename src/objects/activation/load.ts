@@ -51,7 +51,13 @@ export async function loadState({ host, slot, origin, onRowFailed }: LoadRequest
     const row = batches && createRow(batches, key, stored?.version, onRowFailed)
     const tracked = new TrackedState(host, row, stored === undefined ? slot.alarm : stored.alarm, notes)
     if (stored === undefined && origin.name === 'tombstone') tracked.beginBlank(value)
-    else tracked.begin(value, { stored: stored?.state, isMigrated, awaitsRetry: host.awaitsAlarmRetry(key) })
+    else
+      tracked.begin(value, {
+        key,
+        stored: stored?.state,
+        isMigrated,
+        awaitsRetry: host.awaitsAlarmRetry(key),
+      })
     return tracked
   }
   return { state, notes, track }

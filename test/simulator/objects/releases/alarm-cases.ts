@@ -53,6 +53,42 @@ export function testAlarms(start: StartService): void {
     const endsAt = new Date(reservedAt + 2 * HOUR_MS)
     assert.deepEqual(await service.run(second.get('a').extend(endsAt)), endsAt)
   })
+
+  for (const hasMigration of [false, true])
+    test(`warns of a new alarmAt that throws for an older state, and serves its key${hasMigration ? ' after a migration' : ''}`, async (t) => {
+      const ended: string[] = []
+      const cart = {
+        initial: { addedAt: [] as Date[], orders: 0 },
+        methods: {
+          pay: (state: { orders: number }) => ++state.orders,
+          orders: (state: { orders: number }) => state.orders,
+          add: (state: { addedAt: Date[] }) => state.addedAt.push(new Date()),
+        },
+      }
+      const migration = { id: 'copy', from: cart.initial, to: (old: typeof cart.initial) => ({ ...old }) }
+      const service = await start(t)
+      const first = await service.deploy((cluster, setup) => objects(cluster, KIND, { ...setup, ...cart }))
+      await service.all((key) => first.get(key).pay())
+      const second = await service.deploy((cluster, setup) =>
+        objects(cluster, KIND, {
+          ...setup,
+          ...cart,
+          migrations: hasMigration ? [migration] : [],
+          alarmAt: ({ addedAt }) => addedAt[0].getTime(),
+          alarm() {
+            ended.push(this.key)
+            this.forget()
+          },
+        }),
+      )
+      await service.expect((key) => second.get(key).orders(), 1)
+      assert.match(service.log.join('\n'), /alarmAt has failed for the state of "계정\d+".*getTime/)
+      // No change is confirmed without its alarm.
+      await assert.rejects(service.run(second.get(KEYS[0]).pay()), { name: 'TypeError' })
+      await service.expect((key) => second.get(key).add(), 1)
+      await service.until('all carts expire', () => ended.length >= KEYS.length)
+      assert.deepEqual(ended.toSorted(), KEYS.toSorted())
+    })
 }
 
 export function testStoredAlarms(start: StartService): void {
