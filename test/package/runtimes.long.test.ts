@@ -7,7 +7,7 @@ import { spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdirSync, readdirSync, renameSync, symlinkSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { tmpdir, totalmem } from 'node:os'
 import { dirname, join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { Cluster } from 'folkmoot'
@@ -114,6 +114,22 @@ for (const [heading, folder] of [
     await runBesideMembers(t, blockUnder(heading, 'sh'), cwd, await shellWith('26', await folder()))
   })
 }
+
+test('holds 400 MB of states under Bun, which reports a heap limit that it does not have', {
+  skip: skip || (totalmem() < 2 ** 32 && 'it needs 4 GiB of memory'),
+}, async (t) => {
+  const program = `import { Cluster } from 'folkmoot'
+    import { objects } from 'folkmoot/objects'
+    const cluster = await Cluster.create({ bind: '127.0.0.1:0' })
+    const methods = { fill: (page) => void (page.text = 'x'.repeat(1_000_000)), length: (page) => page.text.length }
+    const pages = objects(cluster, 'pages', { initial: { text: '' }, methods })
+    for (let i = 0; i < 400; i++) await pages.get('쪽' + i, { timeout: 120_000 }).fill()
+    console.log('length ' + await pages.get('쪽0', { timeout: 120_000 }).length())
+    process.exit()`
+  const cwd = folderIn(t, await consumer(), { 'main.mjs': program, 'package.json': '{}' })
+  const stdout = await run(join(await programFolder('@oven', 'bin'), 'bun'), ['main.mjs'], { cwd })
+  assert.match(stdout, /length 1000000/)
+})
 
 test('runs where Node refuses the network to the main thread', { skip }, async (t) => {
   const cwd = folderIn(t, await consumer(), { 'main.mjs': GUEST, 'package.json': '{}' })

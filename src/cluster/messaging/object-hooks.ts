@@ -72,8 +72,9 @@ export class ObjectHooks {
   /** No member is declared failed after a shorter pause. */
   readonly suspicionMs: number
   readonly retryContext: RetryContext
-  /** V8's limit. A simulation has none. */
+  /** The parts of a `HeapLimit`. A simulation has none. */
   readonly heapLimitBytes: number | undefined
+  readonly heapLimitName: string | undefined
   /** The calls of all kinds that have not ended. Beyond `max`, the heap would run out before a queue is full. */
   readonly pendingCalls: { count: number; readonly max: number }
   readonly #context: ObjectHooksContext
@@ -84,7 +85,9 @@ export class ObjectHooks {
     this.inContext = inContext
     this.suspicionMs = settings.suspicionMult * settings.probeInterval
     this.retryContext = { sender: links.sender, lifecycle }
-    this.heapLimitBytes = mainThread.heapLimitBytes?.()
+    const heapLimit = mainThread.heapLimit?.()
+    this.heapLimitBytes = heapLimit?.bytes
+    this.heapLimitName = heapLimit?.name
     const heapBytes = mainThread.heapBytesForCalls?.() ?? Number.POSITIVE_INFINITY
     this.pendingCalls = { count: 0, max: heapBytes / CALL_HEAP_BYTES }
     this.clock = {

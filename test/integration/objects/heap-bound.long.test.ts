@@ -21,17 +21,20 @@ const pages = objects(cluster, 'pages', {
       return isNewlyOpen
     },
     length: (page) => page.text.length,
+    writeAndThrow(page, text) {
+      page.text = text
+      throw new RangeError('half done')
+    },
+    issue: (page, count) => void (page.codes = Array.from({ length: count }, () => crypto.randomUUID())),
   },
 })
+const usedBytes = () => (gc(), process.memoryUsage().heapUsed)
 `
 
-async function outputOf(program: string): Promise<string> {
-  const args = [
-    '--max-old-space-size=256',
-    '--input-type=module',
-    '--eval',
-    `${START}${program}\nawait cluster.shutdown()`,
-  ]
+/** `before` runs before the member starts. */
+async function outputOf(program: string, flag = '--max-old-space-size=256', before = ''): Promise<string> {
+  const source = `${before}\n${START}${program}\nawait cluster.shutdown()`
+  const args = [flag, '--expose-gc', '--input-type=module', '--eval', source]
   return (await promisify(execFile)(process.execPath, args, { cwd: programFolder() })).stdout.trim()
 }
 
@@ -53,3 +56,56 @@ for (let i = 0; i < 3_000 && reason === undefined; i++)
 console.log(reason, await pages.get('page0').length())`)
   assert.equal(outcome, 'full 200000')
 })
+
+for (const method of ['write', 'writeAndThrow'])
+  test(`keeps nothing of texts of 9 MB whose ${method}() has failed`, async () => {
+    const output = await outputOf(`const text = 'x'.repeat(9_000_000)
+const write = (i) => pages.get('page' + i, { timeout: 120_000 }).${method}(text).then(() => process.exit(1), () => {})
+await write(0)
+const before = usedBytes()
+for (let i = 1; i <= 8; i++) await write(i)
+console.log(usedBytes() - before)`)
+    assert.ok(Number(output) < 2 * 9_000_000, `the heap has grown by ${output} bytes`)
+  })
+
+test('keeps the texts that a method has made at about their length', async () => {
+  const output = await outputOf(`await pages.get('first').issue(1)
+const before = usedBytes()
+for (let i = 0; i < 50; i++) await pages.get('page' + i).issue(1_000)
+console.log((usedBytes() - before) / 50_000)`)
+  // In its pieces, an ID takes about 450 bytes.
+  assert.ok(Number(output) < 150, `an ID of 36 characters takes ${output} bytes`)
+})
+
+for (const { setting, flag, before, limit } of [
+  {
+    setting: 'a small heap',
+    flag: '--max-old-space-size=64',
+    limit: /--max-old-space-size, which is (64) MiB/,
+  },
+  {
+    setting: 'a container that is smaller than the heap',
+    flag: '--max-old-space-size=4096',
+    before: 'process.constrainedMemory = () => 128 * 2 ** 20',
+    limit: /container.*, which is (128) MiB/,
+  },
+  {
+    setting: 'a flag that was set too late for V8',
+    flag: '--max-heap-size=200',
+    before: "process.env.NODE_OPTIONS = '--max-old-space-size=4096'",
+    limit: /V8's heap limit.*, which is (\d{3}) MiB/,
+  },
+])
+  test(`refuses new keys at a quarter of the least limit, and names it, with ${setting}`, async () => {
+    const program = `let count = 0
+try {
+  for (; count < 500; count++) await pages.get('page' + count).write('x'.repeat(2 ** 18))
+} catch ({ reason, message }) {
+  console.log(JSON.stringify({ mebibytes: count / 4, reason, message }))
+}`
+    const { mebibytes, reason, message } = JSON.parse((await outputOf(program, flag, before)) || '{}')
+    assert.equal(reason, 'full')
+    // The open objects have a further sixteenth.
+    const share = mebibytes / Number(limit.exec(message)?.[1] ?? assert.fail(message))
+    assert.ok(share >= 1 / 4 && share < 3 / 8, `the states take ${share} of the limit`)
+  })
