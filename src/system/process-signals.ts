@@ -11,6 +11,9 @@ export const DUPLICATE_WINDOW_MS = 500
 /** Marks the signal listener of the guards, which is not the application's. Copies of the package share it. */
 export const IS_GUARD_LISTENER = Symbol.for('folkmoot.isGuardListener')
 
+/** The signal listeners of `handleSignals()`. */
+export const ownListeners = new WeakSet<object>()
+
 /** Ends the process as the signal does without a listener. */
 export function killWith(signal: NodeJS.Signals): void {
   for (const listener of process.listeners(signal))

@@ -14,6 +14,9 @@ const KEYS = keysOf(60)
 /** At its own end, the member of the test warns of its states. */
 const SILENT = { debug() {}, info() {}, warn() {}, error() {} }
 
+const linesOf = ({ stderr }: { stderr: string }) =>
+  stderr.split('\n').filter((line) => line.startsWith('folkmoot: '))
+
 let pairs = 0
 
 /** This process and a child share the counters, which have counted to 1. */
@@ -58,16 +61,20 @@ describe('a holder without handleSignals()', { concurrency: 2 }, () => {
   ] as const)
     test(`moves its states at ${signal} beside a listener, and runs on until it is killed`, async (t) => {
       const listener = `a ${signal} listener that closes the server` as const
-      const { child, ended, callAll, untilMoved } = await startPair(t, listener, isListenerFirst)
+      const { child, ended, output, callAll, untilMoved } = await startPair(t, listener, isListenerFirst)
       child.kill(signal)
       await untilMoved()
+      child.kill(signal)
       assert.deepEqual(await callAll('pid'), [process.pid])
       await kill(child)
       assert.equal(await ended, 'SIGKILL')
+      assert.equal(linesOf(output).length, 1, output.stderr)
+      assert.match(linesOf(output)[0], new RegExp(`${signal}.*gives its objects to other holders`))
       assert.deepEqual(await callAll('add'), [2])
     })
 
   for (const [listener, isListenerFirst] of [
+    ['a listener that raises it again at once', true],
     ['NestJS', false],
     ['terminus', true],
     ['a child of execa', false],
@@ -113,12 +120,34 @@ describe('a holder without handleSignals()', { concurrency: 2 }, () => {
       if (signal === 'SIGTERM') await calls.call('listen', 'terminus')
       child.kill(signal)
       assert.equal(await ended, signal)
-      const lines = output.stderr.split('\n').filter((line) => line.startsWith('folkmoot: '))
+      const lines = linesOf(output).filter((line) => !line.includes('gives its objects'))
       assert.equal(lines.length, 3, output.stderr)
       assert.match(lines[0], new RegExp(`${signal} ends the process`))
       assert.match(lines[1], /ignored.*첫째.*line/)
       assert.match(lines[2], /ignored.*둘째/)
     })
+
+  test('dies at once if a listener raises a second Ctrl-C again', async (t) => {
+    const { child, calls, ended, output } = await startInstance<ListeningFunctions>(t, PROGRAM)
+    await calls.call('start', [])
+    await calls.call('hold')
+    await calls.call('listen', 'a listener that forces at the second Ctrl-C')
+    child.kill('SIGINT')
+    await eventually('the first one has arrived', () => output.stdout.includes('press again'))
+    child.kill('SIGINT')
+    assert.equal(await ended, 'SIGINT')
+    assert.doesNotMatch(output.stdout, /survived/)
+  })
+
+  test('prints no line of its own if the listener is that of handleSignals()', async (t) => {
+    const { child, calls, ended, output } = await startInstance<ListeningFunctions>(t, PROGRAM)
+    await calls.call('start', [])
+    await calls.call('hold')
+    await calls.call('listen', 'handleSignals()')
+    child.kill('SIGTERM')
+    assert.equal(await ended, 0)
+    assert.deepEqual(linesOf(output), [])
+  })
 
   test('runs its alarms and objects after SIGTERM until it ends, if it is the last one', async (t) => {
     const { calls } = await startInstance<ListeningFunctions>(t, PROGRAM)

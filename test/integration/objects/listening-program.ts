@@ -1,7 +1,8 @@
 /** A holder without handleSignals(), in which the application or a library listens for the signals. */
 import { once } from 'node:events'
+import { writeSync } from 'node:fs'
 import { createServer } from 'node:http'
-import { Cluster } from 'folkmoot'
+import { Cluster, handleSignals } from 'folkmoot'
 import { objects } from 'folkmoot/objects'
 import { eventually } from '../../support/eventually.ts'
 import { LOAD_TOLERANT } from '../../support/local.ts'
@@ -25,6 +26,21 @@ function closeServerAt(signal: NodeJS.Signals): void {
 const LISTENERS = {
   'a SIGTERM listener that closes the server': () => closeServerAt('SIGTERM'),
   'a SIGINT listener that closes the server': () => closeServerAt('SIGINT'),
+
+  /** As the packages conf and node-cleanup do. */
+  'a listener that raises it again at once': () =>
+    process.once('SIGTERM', () => process.kill(process.pid, 'SIGTERM')),
+
+  'a listener that forces at the second Ctrl-C': () =>
+    process.once('SIGINT', () => {
+      process.once('SIGINT', () => {
+        process.kill(process.pid, 'SIGINT')
+        writeSync(1, 'survived\n')
+      })
+      writeSync(1, 'press again to force\n')
+    }),
+
+  'handleSignals()': () => handleSignals(cluster, { ended: () => process.exit(0) }),
 
   async NestJS() {
     const { Module } = await import('@nestjs/common')

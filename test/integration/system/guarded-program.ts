@@ -12,6 +12,7 @@ process.removeAllListeners('SIGINT').removeAllListeners('SIGTERM')
 const print = (line: string) => void writeSync(1, `${line}\n`)
 const stopped = new Map<string, () => void>()
 let onStop: (() => void) | undefined
+const originalKill = process.kill
 const over = new AbortController()
 
 function guard(name: string, add = guardObjects): void {
@@ -22,7 +23,7 @@ function guard(name: string, add = guardObjects): void {
     onStop?.()
     return promise
   }
-  add({ stop, unsavedObjects: () => 2 }, over.signal)
+  add({ stop, yieldObjects() {}, unsavedObjects: () => 2 }, over.signal)
 }
 
 const functions = {
@@ -45,6 +46,7 @@ const functions = {
   end: () => over.abort(),
   exit: () => void setImmediate(() => process.exit(0)),
   emit: () => void process.emit('SIGINT'),
+  isKillOriginal: () => process.kill === originalKill,
   listenerCount: (event: string) => process.listenerCount(event),
 
   /** Sends the second SIGINT when the first one has been handled. */
