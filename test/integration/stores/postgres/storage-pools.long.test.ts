@@ -1,5 +1,7 @@
 /** The storage on a pool whose connections the application holds. */
 import assert from 'node:assert/strict'
+import { EventEmitter } from 'node:events'
+import { createRequire } from 'node:module'
 import { before, describe, test } from 'node:test'
 import { objects } from 'folkmoot/objects'
 import { postgres } from 'folkmoot/postgres'
@@ -20,6 +22,16 @@ function peakOf(pool: pg.Pool): () => number {
   pool.on('acquire', () => (most = Math.max(most, ++lent)))
   pool.on('release', () => lent--)
   return () => most
+}
+
+/** A second copy of the pool of `pg`, which does not inherit from Node's `EventEmitter`. */
+function bundledPool(): typeof pg.Pool {
+  const require = createRequire(createRequire(import.meta.url).resolve('pg'))
+  delete require.cache[require.resolve('pg-pool')]
+  const Pool = require('pg-pool')
+  const methods = Object.getOwnPropertyDescriptors(EventEmitter.prototype)
+  Object.setPrototypeOf(Pool.prototype, Object.defineProperties({}, methods))
+  return Pool
 }
 
 describe('the storage on a full pool', { skip: WITHOUT_POSTGRES, concurrency: 2 }, () => {
@@ -76,6 +88,36 @@ describe('the storage on a full pool', { skip: WITHOUT_POSTGRES, concurrency: 2 
     assert.deepEqual(await sql(server.url(database), 'SELECT key FROM app.folkmoot_objects'), [{ key: 'a' }])
     await eventually('the spare has closed', async () => (await sessionsOf(database)) === 1)
     await store(opened.storage, 'kind', change('b', undefined, '1'))
+  })
+
+  test('gives the spare connection a password that has replaced the former one', async (t) => {
+    // The other test of this role runs at the same time.
+    const server = await PostgresServer.start(t)
+    const database = await server.database()
+    await sql(server.url(), 'CREATE ROLE guarded LOGIN SUPERUSER')
+    const setPassword = (password: string) => sql(server.url(), `ALTER ROLE guarded PASSWORD '${password}'`)
+    await setPassword('first')
+    const login = { host: server.ip, port: server.port, database, user: 'guarded', password: 'first' }
+    const { pool, store } = open(t, '', { ...login, max: 1 })
+    const held = await pool.connect()
+    let isRemoved = false
+    pool.on('remove', () => (isRemoved = true))
+    await statesOf(store.storage, 'kind', 'key')
+    await eventually('the spare has closed', () => isRemoved)
+    await setPassword('second')
+    pool.options.password = 'second'
+    assert.deepEqual(await statesOf(store.storage, 'kind', 'key').finally(() => held.release()), [undefined])
+  })
+
+  test("has a spare connection for a pool with its own copy of EventEmitter, as Neon's is", async (t) => {
+    const pool = new (bundledPool())({ connectionString: server.url(await server.database()), max: 1 })
+    assert.equal(pool instanceof EventEmitter, false)
+    const held = await pool.connect()
+    t.after(() => {
+      held.release()
+      return pool.end()
+    })
+    assert.deepEqual(await statesOf(postgres(pool).storage, 'kind', 'key'), [undefined])
   })
 
   test('outlasts the loss of the idle spare connection', async (t) => {
