@@ -2,6 +2,8 @@
 
 import { appendFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { MIN_TRIES } from '../test/support/report/compare.ts'
+import { CONFIGURATION_FLAGS, CONFIGURATION_HELP } from '../test/support/report/configurations.ts'
 import {
   parse,
   play,
@@ -14,14 +16,14 @@ import {
 } from '../test/support/simulated/simulator.ts'
 import { Usage, wholeNumber } from '../test/support/usage.ts'
 import { runCampaign } from './simulated/campaign.ts'
-import { ABOUT, runPool } from './simulated/measure.ts'
+import { ABOUT } from './simulated/figures.ts'
+import { runPool } from './simulated/measure.ts'
 
 /** Scenarios that have failed, each with the invariant that it broke. */
 const KEPT = join(import.meta.dirname, '..', '..', 'test', 'simulator', 'campaign', 'known-failures.jsonl')
 
 const REPORT_FOLDER = join(import.meta.dirname, '..', '..', 'bench', 'results', 'local', 'simulated')
 const DEFAULT_SCENARIOS = 'kill,lost-host,deploy'
-const MIN_MEMBERS = 2
 
 function helpLines([name, about]: [string, string]): string {
   return `  ${name.padEnd(10)}  ${about.match(/\S.{0,85}(?=\s|$)/g)?.join(`\n${' '.repeat(14)}`)}`
@@ -34,12 +36,13 @@ Measure a cluster of your size, in virtual time.
   --scenario NAME,...       the scenarios below (default ${DEFAULT_SCENARIOS})
   --loss 2%                 the share of lost packets
   --profile NAME            lan (default), wan or local
-  --repeat N, --seed N      the number of repetitions (default 1), and their seed
-  --set NAME=VALUE,...      changes options
-  --compare NAME=VALUE,...  measures again with these changes
+${CONFIGURATION_HELP}
+                            The default is ${MIN_TRIES}, and --repeat is another name.
+                            --set and --compare also take members and loss
+  --seed N                  another seed gives other tries
   --out FOLDER              for the report (default bench/results/local/simulated)
   --json FILE, --svg FILE   writes the results, or a plot
-  --nodes N                 like --members N --scenario kill --repeat 10, with a report only for --out
+  --nodes N                 like --members N --scenario kill --tries 10, with a report only for --out
 
 ${Object.entries(ABOUT).map(helpLines).join('\n')}
 
@@ -63,11 +66,10 @@ const values = usage.flags({
   out: { type: 'string' },
   nodes: { type: 'string' },
   loss: { type: 'string', default: '0%' },
-  profile: { type: 'string', default: 'lan' },
+  profile: { type: 'string' },
   scenario: { type: 'string' },
   repeat: { type: 'string' },
-  set: { type: 'string' },
-  compare: { type: 'string' },
+  ...CONFIGURATION_FLAGS,
   json: { type: 'string' },
   svg: { type: 'string' },
 })
@@ -122,15 +124,18 @@ function playAll(): void {
   process.exitCode = failed === 0 ? 0 : 1
 }
 
-const { members, nodes, campaign, scenario, repeat, seed = '1', out } = values
+const { members, nodes, campaign, scenario, repeat, tries = repeat, seed = '1', out } = values
 if (members !== undefined) {
   const other = (['nodes', 'campaign', 'seeds', 'replay'] as const).find((flag) => values[flag] !== undefined)
   if (other !== undefined) usage.fail(`--members cannot be combined with --${other}`)
-  usage.check(() => wholeNumber('members', members, MIN_MEMBERS))
-  const chosen = { scenario: scenario ?? DEFAULT_SCENARIOS, repeat: repeat ?? '1', out: out ?? REPORT_FOLDER }
-  runPool({ ...values, ...chosen, nodes: members, seed }, usage)
+  const chosen = {
+    scenario: scenario ?? DEFAULT_SCENARIOS,
+    tries: tries ?? String(MIN_TRIES),
+    out: out ?? REPORT_FOLDER,
+  }
+  runPool({ ...values, ...chosen, members, seed }, usage)
 } else if (campaign !== undefined)
   process.exitCode = (await runCampaign(...seedRange('campaign', campaign), most)) ? 0 : 1
 else if (nodes !== undefined)
-  runPool({ ...values, nodes, scenario: scenario ?? 'kill', repeat: repeat ?? '10', seed }, usage)
+  runPool({ ...values, members: nodes, scenario: scenario ?? 'kill', tries: tries ?? '10', seed }, usage)
 else playAll()

@@ -4,9 +4,10 @@ import { spawnSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { test } from 'node:test'
+import { type TestContext, test } from 'node:test'
 import { checkout } from '../../support/checkout.ts'
 import { readReport } from '../../support/report/files.ts'
+import { medianOf } from '../../support/report/statistics.ts'
 
 const { scripts } = JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8'))
 
@@ -33,6 +34,8 @@ const WRONG_FLAGS: Record<string, [flags: string, reason: RegExp][]> = {
   ],
   simulate: [
     ['--sead 1', /--sead/],
+    ['--members 12 --set suspicionMul=2', /did you mean suspicionMult/],
+    ['--members 12 --compare loss=200%', /a loss is a share/],
     ['--campaign 1..x', /--campaign must be a whole number/],
     ['--nodes 3 --scenario nothing', /no scenario nothing/],
     ['--members 1.5', /--members must be a whole number of at least 2, not 1.5/],
@@ -67,36 +70,59 @@ for (const [script, cases] of Object.entries(WRONG_FLAGS)) {
     })
 }
 
-test('simulate reports a kill, a lost host and a deploy for --members', (t) => {
+function simulate(t: TestContext, flags: string, ...more: string[]) {
   const folder = mkdtempSync(join(tmpdir(), 'folkmoot-simulate-'))
   t.after(() => rmSync(folder, { recursive: true }))
-  const { status, stderr } = run('simulate', '--members 10 --repeat 2 --out', folder)
+  const { status, stderr } = run('simulate', `--members 10 ${flags}`, ...more, '--out', folder)
   assert.equal(status, 0, stderr)
+  const file = join(folder, 'report.json')
+  const { results, comparisons = [] } = readReport(file)
+  const differences = comparisons.flatMap(({ rows }) => rows.map((row) => [row.measurement, row.difference]))
+  return { file, stderr, result: results[0], differences: Object.fromEntries(differences) }
+}
+
+test('simulate reports a kill, a lost host and a deploy for --members', (t) => {
+  const { stderr, result } = simulate(t, '--tries 2')
   assert.match(stderr, /^\[3\/3\] deploy: starting$/m)
-  const { results } = readReport(join(folder, 'report.json'))
-  const [kill, lostHost, deploy] = results.map(({ tables }) => tables[0].rows[0])
-  assert.ok(Number(kill['complete, ms']) < 1_000, JSON.stringify(kill))
+  const [kill, lostHost, deploy] = result.tables.map(
+    ({ rows }) =>
+      (column: string) =>
+        Number(medianOf(rows[0][column])),
+  )
+  assert.ok(kill('complete, ms') < 1_000)
   // A lost host closes no connection, so only a suspicion can end it.
-  assert.ok(
-    Number(lostHost['complete, ms']) > 3_000 && Number(lostHost['complete, ms']) < 15_000,
-    JSON.stringify(lostHost),
-  )
-  assert.ok(
-    Number(deploy['complete, ms']) > 0 && Number(deploy['complete, ms']) < 5_000,
-    JSON.stringify(deploy),
-  )
-  assert.deepEqual([deploy.batches, deploy['leaves seen as failures'], deploy['false positives']], [10, 0, 0])
-  assert.deepEqual(
-    results.flatMap(({ summary }) => summary),
-    Object.entries({ kill, 'lost-host': lostHost, deploy }).map(([scenario, row]) => ({
-      scenario,
-      members: 10,
-      'complete, ms': row['complete, ms'],
-      'false positives': 0,
-    })),
-  )
+  assert.ok(lostHost('complete, ms') > 3_000 && lostHost('complete, ms') < 15_000)
+  assert.ok(deploy('complete, ms') > 0 && deploy('complete, ms') < 5_000)
+  assert.equal(deploy('leaves seen as failures'), 0)
+  assert.equal(deploy('false positives'), 0)
   const { stdout: help } = run('simulate', '--help')
-  for (const { name } of results) assert.match(help, new RegExp(`^  ${name} +[A-Z]`, 'm'))
+  for (const { title } of result.tables) assert.match(help, new RegExp(`^  ${title} +[A-Z]`, 'm'))
+})
+
+test('simulate plots one wrong entry in each list until a lost host is detected', (t) => {
+  const { result } = simulate(t, '--scenario lost-host --tries 1')
+  const [{ marks, series }] = result.plots
+  assert.deepEqual(marks, [{ x: 0, label: 'lost-host' }])
+  assert.deepEqual(series[0].points[1], { x: 0, y: 9 })
+  const seconds = Number(medianOf(result.tables[0].rows[0]['complete, ms'])) / 1_000
+  assert.equal(
+    series[0].points
+      .slice(1)
+      .find(({ y }) => y === 0)
+      ?.x.toFixed(3),
+    seconds.toFixed(3),
+  )
+})
+
+test('simulate finds that a shorter suspicion detects a lost host sooner', (t) => {
+  const { differences } = simulate(t, '--scenario lost-host --compare suspicionMult=1 --set suspicionMult=8')
+  assert.equal(differences['lost-host: complete, ms'], 'real: lower')
+})
+
+test('simulate finds no real difference between two runs of one configuration', (t) => {
+  const { file } = simulate(t, '--scenario lost-host')
+  const { differences } = simulate(t, '--scenario lost-host --seed 2 --compare', file)
+  assert.deepEqual(Object.values(differences), ['not real', 'not real', 'not real'])
 })
 
 test('the jobs of the workflow run each file once', () => {

@@ -28,10 +28,12 @@ td { white-space: nowrap }
 .text { text-align: left; white-space: normal }
 .bar { height: 4px; margin-left: auto; background: var(--bar) }
 .plots { display: grid; grid-template-columns: repeat(auto-fill, minmax(min(100%, 30rem), 1fr)); gap: 1rem }
-.plots svg { width: 100%; height: auto }`
+.plots svg { width: 100%; height: auto }
+.plots svg:only-child { grid-column: 1 / -1; max-width: 50rem }`
 
 export function page(report: Report, { title, introduction }: Heading): string {
-  const { folkmoot, machine, node, serf, day, results, skipped } = report
+  const { folkmoot, machine, node, serf, day, results, skipped, comparisons = [] } = report
+  const versions = [`Folkmoot ${folkmoot}`, `Node.js ${node}`, serf].filter(Boolean).join(', ')
   const summary = summaryTable(report)
   const links = results.map((result) => `<a href="#${escaped(result.name)}">${escaped(result.title)}</a>`)
   return `<!doctype html>
@@ -42,10 +44,11 @@ export function page(report: Report, { title, introduction }: Heading): string {
 <title>${escaped(title)}</title>
 <style>${STYLE}</style>
 <h1>${escaped(title)}</h1>
-<p>${escaped(`${day}, on ${machine}. Folkmoot ${folkmoot}, Node.js ${node}, ${serf}.`)}</p>
+<p>${escaped(`${day}, on ${machine}. ${versions}.`)}</p>
 <p>${escaped(introduction)}</p>
 ${skipped.map((line) => `<p><strong>Skipped</strong> ${prose(line)}.</p>`).join('\n')}
 <nav>${links.join('\n')}</nav>
+${comparisons.map(tableOf).join('\n')}
 ${summary.rows.length > 0 ? tableOf(summary) : escaped(summary.note)}
 ${results.map(sectionOf).join('\n')}
 </html>

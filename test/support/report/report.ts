@@ -2,12 +2,15 @@
  * The results of the benchmarks and stress tests. They are plain data, so that a run can be saved,
  * drawn and compared with another.
  */
+import type { ClusterOptions } from '../../../src/options/options.ts'
 
 /** Several measurements of one thing. */
 export interface Spread {
   median: number
   low: number
   high: number
+  /** The number of measurements, if `low` and `high` are their extremes. */
+  tries?: number
 }
 
 export type Cell = number | string | Spread
@@ -36,11 +39,15 @@ export interface Plot {
   x: Axis
   y: Axis
   series: Series[]
+  /** Whether each value holds until the next point. */
+  hasSteps?: true
+  /** Labelled vertical lines. */
+  marks?: { x: number; label: string }[]
 }
 
 export interface Axis {
   label: string
-  scale: 'linear' | 'log'
+  scale: 'linear' | 'log' | 'log-from-zero'
 }
 
 export interface SectionResult {
@@ -51,6 +58,16 @@ export interface SectionResult {
   plots: Plot[]
   /** Its rows in the table that sums up a run. In a benchmark, the columns are `measurement` and the systems. */
   summary?: Table['rows']
+  /** For a test of the user's size: the columns of `summary` that are Folkmoot's configurations. */
+  configurations?: string[]
+}
+
+export interface Configuration {
+  /** Its name in tables and plots. */
+  label: string
+  /** As the user wrote them. */
+  changes: string
+  options: ClusterOptions
 }
 
 export interface Result extends SectionResult {
@@ -65,11 +82,14 @@ export interface Report {
   folkmoot: string
   machine: string
   node: string
+  /** Empty if no Serf took part. */
   serf: string
   /** The day of the run, such as `2026-01-31`. */
   day: string
   size: Size
   results: Result[]
+  /** What `--compare` has found in the latest run. */
+  comparisons?: Table[]
   /** What the latest run was asked for and has left out, each with the reason. */
   skipped: string[]
 }

@@ -19,7 +19,7 @@ export function median(values: readonly number[]): number {
 
 /** The median, the lowest and the highest value. */
 export function spreadOf(values: readonly number[]): Spread {
-  return { median: median(values), low: quantile(values, 0), high: quantile(values, 1) }
+  return { median: median(values), low: quantile(values, 0), high: quantile(values, 1), tries: values.length }
 }
 
 /** The median, and its 95% confidence interval by the sign test. */

@@ -25,10 +25,8 @@ interface Scale {
 /** The plot as a whole SVG document. */
 export function svg(plot: Plot): string {
   const points = plot.series.flatMap((series) => series.points)
-  const x = horizontalScale(
-    points.map((point) => point.x),
-    plot.x,
-  )
+  const xs = points.map((point) => point.x)
+  const x = plot.hasSteps ? scale(xs, plot.x, LEFT, WIDTH - RIGHT) : horizontalScale(xs, plot.x)
   const y = scale(
     points.flatMap((point) => [lowOf(point), highOf(point)]),
     plot.y,
@@ -37,8 +35,10 @@ export function svg(plot: Plot): string {
   )
   const head = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${WIDTH} ${HEIGHT}" width="${WIDTH}" height="${HEIGHT}" font-family="system-ui, sans-serif" font-size="12" role="img"><title>${escaped(plot.title)}</title><rect width="100%" height="100%" fill="#fff"/>`
   const title = text(LEFT, 22, plot.title, 'font-size="15" font-weight="600"')
-  const drawn = plot.series.map((series, i) => line(series.points, x, y, COLOURS[i % COLOURS.length]))
-  return [head, title, legend(plot), grid(x, y, plot), ...drawn, '</svg>', ''].join('\n')
+  const draw = plot.hasSteps ? stairs : line
+  const drawn = plot.series.map((series, i) => draw(series.points, x, y, COLOURS[i % COLOURS.length]))
+  const marks = (plot.marks ?? []).map((one) => mark(round(x.position(one.x)), one.label))
+  return [head, title, legend(plot), grid(x, y, plot), ...drawn, ...marks, '</svg>', ''].join('\n')
 }
 
 function lowOf({ y }: Point): number {
@@ -56,8 +56,11 @@ function middleOf({ y }: Point): number {
 function scale(values: number[], axis: Axis, from: number, to: number): Scale {
   const known = values.filter((value) => Number.isFinite(value) && (axis.scale === 'linear' || value > 0))
   const most = Math.max(...known, axis.scale === 'log' ? 1e-9 : 0)
-  const ticks = axis.scale === 'log' ? decades(Math.min(...known, most), most) : steps(most)
-  const measure = axis.scale === 'log' ? Math.log10 : (value: number) => value
+  const { ticks, measure } = {
+    linear: () => ({ ticks: steps(most), measure: (value: number) => value }),
+    log: () => ({ ticks: decades(Math.min(...known, most), most), measure: Math.log10 }),
+    'log-from-zero': () => ({ ticks: [0, ...decades(1, most)], measure: Math.log1p }),
+  }[axis.scale]()
   const [first, last] = [measure(ticks[0]), measure(ticks[ticks.length - 1])]
   const position = (value: number) =>
     from + ((measure(Math.max(value, ticks[0])) - first) / (last - first || 1)) * (to - from)
@@ -138,6 +141,21 @@ function line(points: Point[], x: Scale, y: Scale, colour: string): string {
     return `${whisker(point.y, at, y, colour)}<circle cx="${at}" cy="${middle}" r="3.5" fill="${colour}"><title>${formatNumber(point.x)}: ${formatNumber(middleOf(point))}</title></circle>`
   })
   return `<path d="${path.join('')}" fill="none" stroke="${colour}" stroke-width="2"/>\n${marks.join('\n')}`
+}
+
+function stairs(points: Point[], x: Scale, y: Scale, colour: string): string {
+  const path = points.map((point, i) => {
+    const [at, height] = [round(x.position(point.x)), round(y.position(middleOf(point)))]
+    return i === 0 ? `M${at} ${height}` : `H${at}V${height}`
+  })
+  return `<path d="${path.join('')}" fill="none" stroke="${colour}" stroke-width="2" opacity="0.8"/>`
+}
+
+/** Its label runs along the line, so that close marks have room. */
+function mark(at: number, label: string): string {
+  const [left, top] = [at + 14, TOP + 2]
+  const attributes = `text-anchor="end" transform="rotate(-90 ${left} ${top})" stroke="#fff" stroke-width="3" paint-order="stroke"`
+  return `<path d="M${at} ${TOP}V${HEIGHT - BOTTOM}" stroke="#444" stroke-dasharray="3 3"/>${text(left, top, label, attributes)}`
 }
 
 function whisker(value: number | Spread, at: number, y: Scale, colour: string): string {

@@ -34,11 +34,13 @@ export function markdownTable(table: Table): string {
   return `${[`### ${table.title}`, body, table.note].filter(Boolean).join('\n\n')}\n`
 }
 
-/** The main figures of all sections, without their ranges. */
+/** The main figures of all sections. Only those of the user's configurations keep their ranges. */
 export function summaryTable({ results, size }: Report): Table {
-  const rows = results
-    .flatMap(({ summary = [] }) => summary)
-    .map((row) => Object.fromEntries(Object.entries(row).map(([key, cell]) => [key, medianOf(cell) ?? cell])))
+  const medians = (row: Table['rows'][number]) =>
+    Object.fromEntries(Object.entries(row).map(([key, cell]) => [key, medianOf(cell) ?? cell]))
+  const rows = results.flatMap(({ summary = [], configurations }) =>
+    configurations === undefined ? summary.map(medians) : summary,
+  )
   return {
     title: 'Summary',
     rows,

@@ -32,24 +32,31 @@ const PREFORMED_FROM = 129
 const COMPARED_FROM = 5_000
 const SIMPLER = { compression: false, hostStall: { after: 0 } } as const
 
-const OBSERVED_STEP_MS = 250
+const OBSERVED_STEP_MS = 50
 
-let observer: ((virtualMs: number) => void) | undefined
+export interface PoolObserver {
+  /** Before and after each short step of virtual time. */
+  onTime(world: World): void
+  onRest(world: World): void
+}
 
-/** Reports the virtual time of each later pool as it passes, since a simulation blocks all timers. */
-export function observePools(onTime: (virtualMs: number) => void): void {
-  observer = onTime
+let observer: PoolObserver | undefined
+
+/** Reports on each later pool while it runs, since a simulation blocks all timers. */
+export function observePools(next: PoolObserver): void {
+  observer = next
 }
 
 class ObservedWorld extends World {
   override run(milliseconds: number): void {
     const until = this.now + milliseconds
+    observer?.onTime(this)
     while (until - this.now > OBSERVED_STEP_MS) {
       super.run(OBSERVED_STEP_MS)
-      observer?.(this.now)
+      observer?.onTime(this)
     }
     super.run(until - this.now)
-    observer?.(this.now)
+    observer?.onTime(this)
   }
 }
 
@@ -69,6 +76,7 @@ export function restingPool(count: number, options: WorldOptions): Pool {
     throw new Error(`a cluster of ${count} did not form in ${FORMING} ms`)
   world.run(isLarge ? QUIET : quietAfter(count, nodes[0].settings))
   world.transitions.length = 0
+  observer?.onRest(world)
   return { world, nodes }
 }
 

@@ -1,7 +1,6 @@
-/** The benchmark report: medians and ratios, plots, the page, and the comparison of two runs. */
+/** The benchmark report: medians and ratios, plots and the page. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { compare } from '../../../support/report/compare.ts'
 import { page } from '../../../support/report/html.ts'
 import type { Plot, Report } from '../../../support/report/report.ts'
 import {
@@ -64,8 +63,8 @@ function report(cost: number): Report {
 
 test('computes medians, spreads and ratios of pairs', () => {
   assert.equal(quantile([4, 1, 3, 2], 0.5), 2.5)
-  assert.deepEqual(spreadOf([3, 1, 2]), { median: 2, low: 1, high: 3 })
-  assert.deepEqual(ratios([10, 30], [5, 10]), { median: 2.5, low: 2, high: 3 })
+  assert.deepEqual(spreadOf([3, 1, 2]), { median: 2, low: 1, high: 3, tries: 3 })
+  assert.deepEqual(ratios([10, 30], [5, 10]), { median: 2.5, low: 2, high: 3, tries: 2 })
   assert.equal(
     quantile([1, 2, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY], 0.9),
     Number.POSITIVE_INFINITY,
@@ -151,18 +150,4 @@ test('keeps every name on the page as text', () => {
 
 test('sums a run up with medians alone', () => {
   assert.equal(showTable(summaryTable(report(5))), 'Summary\nmeasurement  Folkmoot\ncost                5\n')
-})
-
-test('compares two runs, and lists changes of more than a tenth', () => {
-  const [table] = compare(report(6), report(5))
-  assert.deepEqual(table.rows, [
-    { table: 'Costs', row: '1,000', column: 'cost', before: 5, 'this run': 6, ratio: 1.2 },
-  ])
-  assert.deepEqual(compare(report(5), report(5))[0].rows, [])
-})
-
-test('compares rows that have the same first cell in their order', () => {
-  const run = report(5)
-  run.results[0].tables[0].rows[1].rate = '1,000'
-  assert.deepEqual(compare(run, run)[0].rows, [])
 })
