@@ -2,6 +2,8 @@
  * Event handlers: their input, their order, and that one which hangs does not hold up the others.
  */
 import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
+import { realpathSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -15,8 +17,10 @@ import {
 } from '../../../src/agent/event-filters.ts'
 import { EventHandlers, scriptEnvironment, stdinOf } from '../../../src/agent/event-handlers.ts'
 import { runScript } from '../../../src/agent/process/run-script.ts'
+import { modulePath } from '../../support/checkout.ts'
 import { eventually } from '../../support/eventually.ts'
 import { folderOf } from '../../support/local.ts'
+import { withoutMounts } from '../../support/platform.ts'
 import { textOf, utf8 } from '../../support/text.ts'
 
 const SELF = { name: 'n1', tags: { role: 'web', 'data-center': 'east' } }
@@ -343,4 +347,26 @@ test('keeps the end of a long output', async () => {
   )
   assert.equal(output.length, 8_192)
   assert.ok(textOf(output).endsWith('end\n'))
+})
+
+test('passes a large input, and does not wait for a script to read it', async () => {
+  const input = new Uint8Array(4_000_000)
+  const outputOf = async (script: string) => {
+    const { failure, output } = await runScript(script, {}, input, 20_000)
+    return failure + textOf(output).trim()
+  }
+  assert.equal(await outputOf('wc -c < /dev/stdin'), '4000000')
+  assert.equal(await outputOf('echo unread'), 'unread')
+})
+
+test('runs scripts on a system without cat', { skip: withoutMounts() }, () => {
+  const program = `
+    const { runScript } = await import(process.argv[1])
+    const { failure, output } = await runScript('read x; echo "got $x" >&2; echo end', {}, Buffer.from('it'), 20_000)
+    process.stdout.write(failure + output)`
+  const hiding = ['sh', '-c', 'mount --bind /dev/null "$0" && exec "$@"', realpathSync('/bin/cat')]
+  const node = [process.execPath, '--input-type=module', '-e', program]
+  const args = ['--mount', ...hiding, ...node, modulePath('src/agent/process/run-script.ts')]
+  const { stdout, stderr } = spawnSync('unshare', args, { encoding: 'utf8' })
+  assert.equal(stdout + stderr, 'got it\nend\n')
 })
