@@ -40,3 +40,9 @@ export const SERF = {
 
 /** States of members in a push/pull (`NodeStateType`). */
 export const STATE = { alive: 0, suspect: 1, dead: 2, left: 3 } as const
+
+/**
+ * How a message has arrived. A `fan-out` has probably reached every member, and the sender of `news`
+ * makes sure of that.
+ */
+export type Delivery = 'gossip' | 'fan-out' | 'news'

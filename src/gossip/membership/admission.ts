@@ -40,10 +40,6 @@ const MAX_SOURCES = 1_024
 const WARN_INTERVAL_MS = 60_000
 
 export class Admission {
-  /**
-   * The source address of the current messages. Empty for the response to this node's push/pull.
-   */
-  source = ''
   /** Whether the application has rules for new members. */
   readonly hasRules: boolean
   readonly links: LinkAdmission
@@ -89,22 +85,22 @@ export class Admission {
     return this.isOpen || this.links.admits(name, sender)
   }
 
-  /** Whether one more name is accepted from the current source. */
-  admitsNewName(): boolean {
+  /** Whether one more name is accepted from this IP address, which is empty if no rate applies. */
+  admitsNewName(source: string): boolean {
     const { members, counters, settings, clock } = this.#context
     if (members.size >= settings.maxMembers) {
       counters.add('drop.too-many-members')
-      this.#warn(`there are ${members.size} members, as many as maxMembers allows`)
+      this.#warn(`there are ${members.size} members, as many as maxMembers allows`, source)
       return false
     }
-    if (this.source === '') return true
+    if (source === '') return true
     const bucket =
-      this.#newNames.get(this.source) ?? new TokenBucket(NEW_NAME_BURST, NEW_NAMES_PER_SECOND, clock.now)
+      this.#newNames.get(source) ?? new TokenBucket(NEW_NAME_BURST, NEW_NAMES_PER_SECOND, clock.now)
     // Set again, it is the newest entry, and the last one to be dropped.
-    this.#newNames.set(this.source, bucket)
+    this.#newNames.set(source, bucket)
     if (bucket.take(clock.now)) return true
     counters.add('drop.new-names-rate')
-    this.#warn(`more than ${NEW_NAMES_PER_SECOND} a second`)
+    this.#warn(`more than ${NEW_NAMES_PER_SECOND} a second`, source)
     return false
   }
 
@@ -144,10 +140,10 @@ export class Admission {
     outbox.toDispatch({ type: 'notice', notice: refusal })
   }
 
-  #warn(reason: string): void {
+  #warn(reason: string, source: string): void {
     const { log, clock } = this.#context
     if (!this.#warnings.allows('new names', clock.now)) return
-    const from = this.source === '' ? '' : ` from ${this.source}`
+    const from = source === '' ? '' : ` from ${source}`
     log('warn', `new members${from} are dropped: ${reason}`)
   }
 }

@@ -5,7 +5,7 @@
 
 import { EMPTY } from '../../util/bytes.ts'
 import type { RecordOffsets } from '../../util/member-slab.ts'
-import { MESSAGE } from '../message-types.ts'
+import { type Delivery, MESSAGE } from '../message-types.ts'
 import { BYTES_AS_LIST, Malformed, type Reader, readMessage, U8, U16, U32 } from '../msgpack/reader.ts'
 import type { Writer } from '../msgpack/writer.ts'
 import { indexesOf, keysOf, MEMBERLIST, PUSH_PULL_HEADER, PUSH_PULL_NODE, recordReader } from './fields.ts'
@@ -52,6 +52,10 @@ export class Claim {
   stampAt = 0
   /** Whether this is a member of a push/pull. */
   isEntry = false
+  /** Set by the receiver, as is `source`. */
+  delivery: Delivery = 'gossip'
+  /** The sender's IP address. Empty for a retry, and for the response to this node's push/pull. */
+  source = ''
 
   reset(bytes: Uint8Array): void {
     this.bytes = bytes
@@ -68,6 +72,8 @@ export class Claim {
     this.versionsStart = this.versionsEnd = 0
     this.stampAt = 0
     this.isEntry = false
+    this.delivery = 'gossip'
+    this.source = ''
   }
 }
 

@@ -92,7 +92,7 @@ const EVENT_FIELD = indexesOf(SLOT_EVENT)
  * A user event as offsets into the reader's bytes. It has no sequence number if it came from or
  * through a Serf agent.
  */
-export type SlotEvent = Omit<UserEventCursor, 'coalesce' | 'hasWaited'>
+export type SlotEvent = Omit<UserEventCursor, 'coalesce' | 'hasWaited' | 'delivery'>
 
 /** Reads the user events of one Lamport time. Throws Malformed. */
 export function eachSlotEvent(reader: Reader, visit: (event: SlotEvent) => void): void {

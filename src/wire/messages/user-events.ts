@@ -4,7 +4,7 @@
  */
 
 import { EMPTY } from '../../util/bytes.ts'
-import { SERF } from '../message-types.ts'
+import { type Delivery, SERF } from '../message-types.ts'
 import { type Reader, readMessage, U16, U32 } from '../msgpack/reader.ts'
 import { Writer } from '../msgpack/writer.ts'
 import { indexesOf, keysOf, recordReader, SERF_MESSAGES } from './fields.ts'
@@ -112,6 +112,8 @@ export class UserEventCursor {
   seq = 0
   /** Whether the event has waited for its sender to find a peer. */
   hasWaited = false
+  /** Set by the receiver. */
+  delivery: Delivery = 'gossip'
 }
 
 const EVENT = recordReader(SERF_MESSAGES.userEvent)
@@ -125,6 +127,7 @@ export function readUserEvent(
   end: number,
 ): boolean {
   cursor.bytes = bytes
+  cursor.delivery = 'gossip'
   cursor.lamportTime = 0
   cursor.coalesce = cursor.hasWaited = false
   cursor.nameStart = cursor.nameEnd = start
