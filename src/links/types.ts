@@ -16,14 +16,24 @@ export interface Subscribers extends Array<Subscriber> {
   readonly unreachable: readonly string[]
 }
 
-/** A member, or one of its processes. */
+/**
+ * A member, or one of its processes.
+ *
+ * To call back the process that sent you a message, pass `{ name: message.source, process: message.process
+ * }`. If that process has exited, the request fails with `not-alive`, even if the member has restarted.
+ */
 export interface RequestTarget {
   readonly name: string
   /** Without it, or with 0, any process of the member. */
   readonly process?: number | undefined
 }
 
-/** A published message or a request, as its handler receives it. */
+/**
+ * A published message or a request, as its handler receives it.
+ *
+ * Prefer `text()` and `json()` to `payload`, since text of up to 4 KiB then needs no buffer of its own.
+ * `text()` keeps a leading byte order mark, and `json()` ignores it.
+ */
 export interface Message extends Payload {
   readonly topic: string
   /** What its publisher has set. A request has none. */
@@ -138,6 +148,14 @@ export interface StreamOption<Stream = true> {
  * if the stream is complete. After a failure, it yields what has arrived, and throws RequestFailed. After an
  * abort, the next read throws the signal's reason. A character that is cut between parts belongs to the
  * `text()` of the part in which it ends.
+ *
+ * If the handler's result is not an async iterable, the stream has that result as its only part, or no
+ * part if the result is empty. A `timeout` no longer applies once the last part has arrived. The stream is
+ * cancelled if this iterator is garbage-collected, or if reading does not begin within 60 s or a longer
+ * `timeout`.
+ *
+ * If the stream never completes a UTF-8 character, `text()` or a later read throws PayloadUnreadable. To
+ * preview a part that may not be UTF-8, use `Buffer.from(part.payload).toString()`.
  */
 export interface ReplyStream<Part = Reply> extends AsyncIterableIterator<Part> {
   /** The name of the member that responds. */

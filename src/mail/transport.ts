@@ -12,7 +12,14 @@
  * transport's module.
  */
 
-/** Creates the sockets of one member, and new ones for each bind attempt. */
+/**
+ * Creates the sockets of one member, and new ones for each bind attempt.
+ *
+ * The default transport is exported as `sockets`, so you can wrap it. Errors that a transport throws are
+ * counted as `transport.fault`. Acks pass through it, so a slow transport gets the member suspected. Fast
+ * failure detection requires a refused stream to close with `ECONNREFUSED` in its reason. Without that,
+ * and with any transport module, detecting a crash takes several seconds.
+ */
 export interface Transport {
   /** The IP address of this transport. It is the default of the option `bind`, with port 7946. */
   readonly address?: string

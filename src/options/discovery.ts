@@ -15,6 +15,8 @@ export interface DiscoveryOption {
    * Finds and joins the cluster of this name on the local network by multicast DNS, including
    * agents with the same `-discover`. Anyone on the network can respond, so also set a `label` or
    * keys.
+   *
+   * It uses all interfaces by default, and needs no default route.
    */
   discover?: string | DiscoverOptions | undefined
 }

@@ -18,12 +18,19 @@ export interface FileOptions {
   /**
    * A file that persists the tags, as a JSON object of strings. It overrides `tags`, except for
    * the tags whose option has changed since the previous start. `setTags()` writes it before broadcasting.
+   *
+   * To find the changed tags, the member keeps a copy of the option in `FILE.option`. `fixedTags` and
+   * `ready` do not count as a change. A changed option replaces all tags of the file, with a warning, if
+   * that copy is missing or if both together are too long.
    */
   tagsFile?: string | undefined
   /**
    * A file that persists the keys, as a JSON array of base64 strings, primary key first. It
    * overrides `encryptionKeys`, unless that option has changed since the previous start. Each change
    * is written before it is confirmed.
+   *
+   * Until the member has met a peer, a replaced key stays in the file, and returns if you restore or
+   * remove the option.
    */
   keyringFile?: string | undefined
 }

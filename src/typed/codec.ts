@@ -1,6 +1,11 @@
 import { EXACT_CODECS } from './exact-values.ts'
 
-/** Turns values into payloads and back. `undefined` becomes an empty payload without a codec. */
+/**
+ * Turns values into payloads and back. `undefined` becomes an empty payload without a codec.
+ *
+ * All members must use the same codec. The default, JSON, sends a string in quotes. With a codec of your
+ * own, a sender also decodes and validates its payload, to detect values that the codec changes.
+ */
 export interface Codec {
   /** Throws for a value that it cannot encode. */
   encode(value: unknown): Uint8Array | string

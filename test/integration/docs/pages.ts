@@ -1,5 +1,5 @@
 /** The pages of the documentation, and their code blocks. */
-import { readdirSync, readFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
 import { checkout } from '../../support/checkout.ts'
 
@@ -56,6 +56,15 @@ export function blockWith(page: string, text: string): string {
   const found = blocksOf(page).filter(({ code }) => code.includes(text))
   if (found.length !== 1) throw new Error(`${page} has ${found.length} blocks with ${text}`)
   return found[0].code
+}
+
+/** A file of `docs/examples/`, or the code block that begins with that file name. */
+export function programOf(file: string): string {
+  const path = `docs/examples/${file}`
+  if (existsSync(join(root, path))) return textOf(path)
+  const block = pages.flatMap(blocksOf).find(({ code }) => code.startsWith(`// ${file}\n`))
+  if (block === undefined) throw new Error(`the manual has no program ${file}`)
+  return block.code
 }
 
 /** The anchor of a heading as Markdown renderers make it. */

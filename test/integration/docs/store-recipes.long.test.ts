@@ -13,17 +13,14 @@ import { PostgresServer, sql, WITHOUT_POSTGRES } from '../../support/servers/pos
 import { type Scope, without } from '../../support/servers/programs.ts'
 import { REPORTS_SETUP } from '../stores/postgres/guide.ts'
 import { startBystanders } from './examples/bystanders.ts'
-import { blocksOf, pages } from './pages.ts'
+import { programOf } from './pages.ts'
 
 const folder = programFolder()
 
-const recipes = pages.flatMap(blocksOf).filter(({ info }) => info === 'js recipe')
-
 function start(t: Scope, file: string, args: readonly string[], env: Record<string, string> = {}): Running {
-  const block = recipes.find(({ code }) => code.startsWith(`// ${file}\n`)) ?? assert.fail(file)
   const path = join(folder, file)
   // A second write would empty the file while the process of a concurrent test loads it.
-  if (!existsSync(path)) writeFileSync(path, block.code)
+  if (!existsSync(path)) writeFileSync(path, programOf(file))
   const program = new Running({ path }, args, { env })
   t.after(() => program.kill())
   return program

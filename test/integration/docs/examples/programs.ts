@@ -13,7 +13,7 @@ import { freePort, freshIp } from '../../../support/networks/addresses.ts'
 import { inNamespace } from '../../../support/networks/virtual-network.ts'
 import { isRunning, kill, killAtExit } from '../../../support/processes/child-process.ts'
 import { PostgresServer } from '../../../support/servers/postgres-server.ts'
-import { blocksOf, pages, root, textOf } from '../pages.ts'
+import { programOf, root, textOf } from '../pages.ts'
 import { type Instance, type InstanceOptions, startInstances } from './instances.ts'
 
 export const GUIDE = 'docs/guide/deployment.md'
@@ -97,10 +97,8 @@ export async function onLoopback() {
   return { url: `http://${HOST}:${PORT}`, env: { HOST, PORT, BIND: '127.0.0.1:0' } }
 }
 
-/** The recipe that begins with this file name, as JavaScript. */
+/** The program with this file name, as JavaScript. */
 export function recipe(file: string): string {
-  const { code } =
-    pages.flatMap(blocksOf).find((one) => one.code.startsWith(`// ${file}\n`)) ?? assert.fail(file)
   const options = { target: ts.ScriptTarget.ES2022, module: ts.ModuleKind.ES2022 }
-  return ts.transpile(code, { ...options, experimentalDecorators: true })
+  return ts.transpile(programOf(file), { ...options, experimentalDecorators: true })
 }
