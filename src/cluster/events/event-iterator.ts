@@ -22,6 +22,17 @@ import { type DeliveredRecord, memberIn } from '../members/delivered-members.ts'
 import { eventsSettings } from './events-options.ts'
 import { overlaid, ReaderFolding } from './reader-folding.ts'
 
+/**
+ * What an iterator of `events()` does when its buffer is full:
+ *
+ * - `latest-per-member` merges member events, to at most two for each member, and drops the oldest user
+ *   events and queries.
+ * - `drop-oldest` drops the oldest events of any type.
+ * - `lossless` throws SubscriptionOverflow.
+ *
+ * With the first two, one `lagged` event follows a loss. It has the current `members`, from which you can
+ * repair your own copy of the list.
+ */
 export type DeliveryPolicy = 'latest-per-member' | 'drop-oldest' | 'lossless'
 
 export interface EventsOptions {
