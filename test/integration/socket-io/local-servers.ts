@@ -2,11 +2,9 @@
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { join } from 'node:path'
-import { pathToFileURL } from 'node:url'
 import { createAdapter as createRedisAdapter } from '@socket.io/redis-adapter'
-import * as current from 'folkmoot'
-import { type AdapterOptions, createAdapter } from 'folkmoot/socket.io'
+import type * as current from 'folkmoot'
+import type { AdapterOptions } from 'folkmoot/socket.io'
 import { createClient } from 'redis'
 import { Server, type ServerOptions } from 'socket.io'
 import { io as connect, type ManagerOptions, type SocketOptions } from 'socket.io-client'
@@ -15,23 +13,13 @@ import { addressOf, LOAD_TOLERANT } from '../../support/local.ts'
 import { brokerVersion, HOST, startBroker } from '../../support/processes/brokers.ts'
 import { kill } from '../../support/processes/child-process.ts'
 import type { Scope } from '../../support/processes/namespaces.ts'
-import { type PREVIOUS_RELEASE, releasedFolder } from '../../support/released.ts'
 import { IS_CI } from '../../support/scale.ts'
+import { libraryOf, type Version } from './library.ts'
 
 export const TIMEOUT_MS = 40_000
 
 export const withoutRedis: string | false =
   brokerVersion('Redis') === undefined && !IS_CI && 'no redis-server: its tests were SKIPPED'
-
-export type Version = 'current' | typeof PREVIOUS_RELEASE
-
-async function libraryOf(
-  version: Version,
-): Promise<{ Cluster: typeof current.Cluster; createAdapter: typeof createAdapter }> {
-  if (version === 'current') return { Cluster: current.Cluster, createAdapter }
-  const load = (file: string) => import(pathToFileURL(join(releasedFolder(), 'lib', file)).href)
-  return { ...(await load('index.js')), ...(await load('socket.io.js')) }
-}
 
 /** Members that join the first one. Everything ends with the test, in reverse order. */
 export class Deployment {

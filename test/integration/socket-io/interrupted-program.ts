@@ -1,0 +1,85 @@
+/** A process of `interruptions.long.test.ts`: a server that keeps broadcasting, or all clients. */
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { Cluster } from 'folkmoot'
+import { Server } from 'socket.io'
+import { io as connect } from 'socket.io-client'
+import { serveCalls } from '../../support/processes/child-process.ts'
+import { libraryOf, type Version } from './library.ts'
+
+const HTTP_PORT = 3_000
+const BROADCAST_INTERVAL_MS = 100
+
+export interface ClientRecord {
+  /** The numbers of the broadcasts, by the address of their server. */
+  readonly news: Record<string, number[]>
+  secrets: number
+  disconnects: number
+}
+
+let cluster: Cluster | undefined
+let io: Server
+let sent = 0
+const records: ClientRecord[] = []
+
+async function redisAdapter(host: string) {
+  const [redis, adapter] = await Promise.all([import('redis'), import('@socket.io/redis-adapter')])
+  // By default, a command that waits for 5 s is dropped.
+  const client = () =>
+    redis
+      .createClient({ socket: { host }, commandOptions: { timeout: 0 } })
+      .on('error', () => undefined)
+      .connect()
+  return adapter.createAdapter(await client(), await client())
+}
+
+async function folkmootAdapter(version: Version, ip: string, seed: string) {
+  const library = await libraryOf(version)
+  cluster = await library.Cluster.create({
+    nodeName: ip,
+    bind: ip,
+    encryptionKeys: [new Uint8Array(32).fill(7)],
+    seeds: seed === ip ? [] : [seed],
+  })
+  return library.createAdapter(cluster)
+}
+
+const functions = {
+  /** `peer` is the address of the seed, or of Redis. */
+  async serve(kind: Version | 'Redis', ip: string, peer: string) {
+    const adapter = await (kind === 'Redis' ? redisAdapter(peer) : folkmootAdapter(kind, ip, peer))
+    const http = createServer()
+    // A busy machine can stretch a pause beyond Socket.IO's own 20 s.
+    io = new Server(http, { adapter, pingTimeout: 120_000 })
+    await once(http.listen(HTTP_PORT, ip), 'listening')
+  },
+  serverCount: () => io.of('/').adapter.serverCount(),
+  /** With Redis, there is no failure to wait for. */
+  listsFailure: () => cluster === undefined || cluster.members({ status: 'failed' }).length > 0,
+  startBroadcasts(ip: string) {
+    io.local.socketsJoin('private')
+    setInterval(() => io.emit('news', ip, ++sent), BROADCAST_INTERVAL_MS)
+  },
+  closeRoom: () => io.socketsLeave('private'),
+  tellSecrets(count: number) {
+    for (let i = 0; i < count; i++) io.to('private').emit('secret')
+  },
+  sentCount: () => sent,
+
+  async connect(ip: string, transport: string) {
+    const socket = connect(`http://${ip}:${HTTP_PORT}`, { transports: [transport], forceNew: true })
+    const record: ClientRecord = { news: {}, secrets: 0, disconnects: 0 }
+    records.push(record)
+    socket.on('news', (from: string, number: number) => {
+      record.news[from] ??= []
+      record.news[from].push(number)
+    })
+    socket.on('secret', () => record.secrets++).on('disconnect', () => record.disconnects++)
+    await new Promise<void>((resolve) => socket.once('connect', resolve))
+  },
+  records: () => records,
+}
+
+export type InterruptedFunctions = typeof functions
+
+serveCalls(functions)

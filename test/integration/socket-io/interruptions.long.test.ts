@@ -1,0 +1,137 @@
+/**
+ * One of three servers is paused or cut off for 16 s, with default options and real TCP. Each server
+ * has a client with WebSocket and one with long polling.
+ */
+import assert from 'node:assert/strict'
+import { type ChildProcess, spawn } from 'node:child_process'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { type TestContext, test } from 'node:test'
+import { eventually } from '../../support/eventually.ts'
+import {
+  inNamespace,
+  type Machine,
+  VirtualNetwork,
+  withoutNamespaces,
+} from '../../support/networks/virtual-network.ts'
+import { Calls, freeze, kill, killAtExit } from '../../support/processes/child-process.ts'
+import { PREVIOUS_RELEASE, withoutReleased } from '../../support/released.ts'
+import { IS_EXTENDED } from '../../support/scale.ts'
+import type { InterruptedFunctions } from './interrupted-program.ts'
+import type { Version } from './library.ts'
+import { withoutRedis } from './local-servers.ts'
+
+const PROGRAM = join(import.meta.dirname, 'interrupted-program.js')
+/** Those of 16 s. */
+const BROADCASTS_IN_FAULT = 160
+/** The healing of a partition can take a `reconnectInterval`, or a retransmission of TCP. */
+const PATIENT = { within: 120_000 }
+const SECRETS = 20
+const NO_HARM = { missed: 0, misplaced: 0, secrets: 0, disconnects: 0 }
+
+function startIn(t: TestContext, { namespace }: Machine, ...commandLine: string[]): ChildProcess {
+  const [command, ...args] = [...inNamespace(namespace), ...commandLine]
+  const child = spawn(command, args, {
+    stdio: ['ignore', 'pipe', 'inherit', 'ipc'],
+    serialization: 'advanced',
+  })
+  killAtExit(child)
+  t.after(() => kill(child))
+  return child
+}
+
+async function startProgram(t: TestContext, machine: Machine) {
+  const child = startIn(t, machine, process.execPath, PROGRAM)
+  const calls = new Calls<InterruptedFunctions>(child, machine.ip)
+  await calls.ready
+  const call: typeof calls.call = (name, ...args) => calls.call(name, ...args)
+  return { machine, child, call }
+}
+
+async function startRedis(t: TestContext, machine: Machine): Promise<string> {
+  const options = ['--bind', machine.ip, '--protected-mode', 'no', '--save', '', '--dir', tmpdir()]
+  let log = ''
+  startIn(t, machine, 'redis-server', ...options).stdout?.on('data', (text) => (log += text))
+  await eventually('Redis listens', () => log.includes('Ready to accept connections'))
+  return machine.ip
+}
+
+/** What the clients have noticed, in sums over all of them. */
+async function harmOf(t: TestContext, kind: Version | 'Redis', fault: 'pause' | 'partition') {
+  const network = new VirtualNetwork(t)
+  const machines = [network.add(), network.add(), network.add()]
+  const peer = kind === 'Redis' ? await startRedis(t, network.add()) : machines[0].ip
+  const [clients, ...servers] = await Promise.all(
+    [network.bridge, ...machines].map((one) => startProgram(t, one)),
+  )
+  const [first, , victim] = servers
+  const meet = async () => {
+    for (const { call } of servers)
+      await eventually('three servers', async () => (await call('serverCount')) === 3)
+  }
+  const broadcastsPass = async (count: number) => {
+    const end = (await first.call('sentCount')) + count
+    await eventually(`${count} broadcasts`, async () => (await first.call('sentCount')) >= end, PATIENT)
+  }
+  for (const { call, machine } of servers) await call('serve', kind, machine.ip, peer)
+  await meet()
+  for (const { ip } of machines)
+    for (const transport of ['websocket', 'polling']) await clients.call('connect', ip, transport)
+  for (const { call, machine } of servers) await call('startBroadcasts', machine.ip)
+  await broadcastsPass(10)
+
+  if (fault === 'pause') await freeze(victim.child)
+  else network.drop({ from: victim.machine }, { to: victim.machine })
+  await Promise.all([
+    broadcastsPass(BROADCASTS_IN_FAULT),
+    eventually('the failure', () => first.call('listsFailure')).then(() => first.call('closeRoom')),
+  ])
+  if (fault === 'pause') victim.child.kill('SIGCONT')
+  else network.drop()
+
+  // A server's broadcasts arrive in order, so nothing before a later one is still on its way.
+  const catchUp = async () => {
+    const counts = await Promise.all(servers.map(({ call }) => call('sentCount')))
+    await eventually(
+      'later broadcasts of all servers',
+      async () =>
+        (await clients.call('records')).every(({ news }) =>
+          machines.every(({ ip }, i) => news[ip].some((number) => number > counts[i])),
+        ),
+      PATIENT,
+    )
+  }
+  await catchUp()
+  await first.call('tellSecrets', SECRETS)
+  await catchUp()
+  const harm = { ...NO_HARM }
+  for (const { news, secrets, disconnects } of await clients.call('records')) {
+    for (const numbers of Object.values(news)) {
+      harm.missed += Math.max(...numbers) - new Set(numbers).size
+      harm.misplaced += numbers.filter((number, i) => number <= numbers[i - 1]).length
+    }
+    harm.secrets += secrets
+    harm.disconnects += disconnects
+  }
+  t.diagnostic(JSON.stringify(harm))
+  return harm
+}
+
+for (const fault of ['pause', 'partition'] as const) {
+  test(`no client notices a ${fault}`, { skip: withoutNamespaces }, async (t) => {
+    assert.deepEqual(await harmOf(t, 'current', fault), NO_HARM)
+  })
+
+  test(`nor does one with the Redis adapter notice a ${fault}`, {
+    skip: withoutNamespaces || withoutRedis,
+  }, async (t) => {
+    assert.deepEqual(await harmOf(t, 'Redis', fault), NO_HARM)
+  })
+
+  if (IS_EXTENDED)
+    test(`reports the harm of a ${fault} with ${PREVIOUS_RELEASE}`, {
+      skip: withoutNamespaces || withoutReleased,
+    }, async (t) => {
+      assert.ok((await harmOf(t, PREVIOUS_RELEASE, fault)).missed > 0)
+    })
+}
