@@ -14,7 +14,8 @@ import { WebSocketServer } from 'ws'
 
 const [resolver, isEndless] = process.argv.slice(2)
 const cluster = await Cluster.create({ nodeName: 'web', bind: '127.0.0.1:0', threads: 'one' })
-const evaluate = (properties) => new Function('cluster', `return { ${properties} }`)(cluster)
+const evaluate = (properties) =>
+  new Function('cluster', 'loss', `return { ${properties} }`)(cluster, new AbortController())
 
 const schema = createSchema({
   typeDefs: 'type Query { ok: Boolean } type Subscription { status(order: ID!): String }',
