@@ -5,10 +5,11 @@ import type { Page } from 'playwright-core'
 import { eventually } from '../../../support/eventually.ts'
 import { open, withoutBrowser } from '../../dashboard/browser.ts'
 import { ChatClient, ChatRoom } from './chat-room.ts'
-import { skip } from './instances.ts'
+import { skip, startInstances } from './instances.ts'
 
 const CLIENTS = 9
 const MESSAGE_PAUSE_MS = 100
+const PAUSE_MS = 16_000
 const PHONE = { viewport: { width: 375, height: 667 }, colorScheme: 'dark' } as const
 const NO_FAULTS = { missed: 0, repeated: 0, wentOffline: 0, neverMoved: 0 }
 
@@ -162,14 +163,59 @@ test('tells people apart, and keeps a message until it is confirmed', {
     try {
       await send(first, 'unconfirmed')
       assert.equal(await field.inputValue(), 'unconfirmed')
-      await first.getByText('The server has not confirmed your message').waitFor()
+      await first.getByText('Waiting for the server to confirm').waitFor()
       assert.equal(await field.inputValue(), 'unconfirmed')
     } finally {
       for (const resume of resumes) resume()
     }
-    await send(first, 'confirmed')
     await eventually('an empty field', async () => (await field.inputValue()) === '')
   })
+
+  await t.test('says so if the server crashes before it has confirmed a message', async () => {
+    await Promise.all(room.instances.map((instance) => instance.pause()))
+    await send(first, 'lost')
+    await Promise.all(room.instances.map((instance) => instance.kill()))
+    await first.getByText('The server has not confirmed your message').waitFor()
+    assert.equal(await first.getByLabel('Message', { exact: true }).inputValue(), 'lost')
+  })
+})
+
+test('shows each message once after a pause of 16 s', { skip: skip || withoutBrowser }, async (t) => {
+  const [paused, running] = await startInstances(t, 'chat', { count: 2, hasBystanders: false })
+  const pages = [await open(t, paused.url), await open(t, running.url)]
+  const [reader, writer] = pages
+  for (const page of pages) await page.locator('#count', { hasText: '2' }).waitFor()
+  const sent = ['from the paused side']
+  const resume = await paused.pause()
+  const resumesAt = performance.now() + PAUSE_MS
+  await send(reader, sent[0])
+  // The list of users shows that the paused instance is listed as failed.
+  const sendNext = async () => {
+    sent.push(`메시지 ${sent.length}`)
+    await send(writer, sent[sent.length - 1])
+    await writer
+      .locator('.message.own')
+      .nth(sent.length - 2)
+      .waitFor()
+    return performance.now() > resumesAt && (await writer.locator('#count').textContent()) === '1'
+  }
+  await eventually('the end of the pause', sendNext, { every: 1_000 })
+  await sendNext()
+  // An impatient user tries again.
+  await reader.getByRole('button', { name: 'Send' }).click()
+  resume()
+
+  const field = reader.getByLabel('Message', { exact: true })
+  await eventually('an empty field', async () => (await field.inputValue()) === '')
+  for (const [i, page] of pages.entries()) {
+    sent.push(`the last of page ${i}`)
+    await send(page, sent[sent.length - 1])
+  }
+  for (const page of pages) {
+    await page.locator('.message', { hasText: 'the last of page' }).nth(1).waitFor()
+    assert.deepEqual((await textsOf(page, '.message .text')).sort(), sent.toSorted())
+    assert.deepEqual(await textsOf(page, '.notice'), [])
+  }
 })
 
 test('follows new messages on a phone, and cleans up names', { skip: skip || withoutBrowser }, async (t) => {
@@ -209,6 +255,17 @@ test('follows new messages on a phone, and cleans up names', { skip: skip || wit
     await send(phone, 'own')
     await phone.locator('.message.own').waitFor()
     assert.ok((await receive()) <= 1)
+  })
+
+  await t.test('keeps the field on a low screen, and its focus at a click on Send', async () => {
+    await phone.setViewportSize({ width: 568, height: 170 })
+    const field = phone.getByLabel('Message', { exact: true })
+    await phone.evaluate('document.body.scrollTo(0, 0)')
+    const { y, height } = (await field.boundingBox()) ?? assert.fail('it is hidden')
+    assert.ok(y + height <= 170, `it ends at ${y + height}`)
+    await send(phone, 'low')
+    assert.equal(await phone.evaluate('document.activeElement.name'), 'text')
+    await phone.setViewportSize(PHONE.viewport)
   })
 
   await t.test('cuts no emoji in half, and takes names that look the same for one', async () => {
