@@ -7,6 +7,7 @@ import { HOUR_MS, reservations } from '../../../simulator/objects/releases/alarm
 import { testStoredService } from '../../../simulator/objects/releases/cases.ts'
 import { editable } from '../../../simulator/objects/releases/initial-cases.ts'
 import { inCents, inEuros } from '../../../simulator/objects/releases/migration-cases.ts'
+import { testStoredMistakes } from '../../../simulator/objects/releases/mistake-cases.ts'
 import { KIND, Service } from '../../../simulator/objects/releases/service.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { addressOf } from '../../../support/local.ts'
@@ -63,7 +64,8 @@ describe('on PostgreSQL', { skip: WITHOUT_POSTGRES, concurrency: 2 }, () => {
     return { url, update, service: serviceAt(t, url) }
   }
 
-  testStoredService(async (t) => (await start(t)).service)
+  for (const register of [testStoredService, testStoredMistakes])
+    register(async (t) => (await start(t)).service)
 
   describe('an operator', { concurrency: 1 }, () => {
     test('makes an alarm earlier with an UPDATE of the state', async (t) => {

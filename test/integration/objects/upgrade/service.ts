@@ -19,8 +19,13 @@ interface Instance {
 }
 
 export const LEDGERS: readonly KindName[] = ['ledgers', 'stored-ledgers']
-/** Each deployed holder migrates them. */
-export const WALLETS: readonly KindName[] = ['wallets', 'stored-wallets']
+/** The deploys migrate them. */
+export const WALLETS: readonly KindName[] = [
+  'wallets',
+  'stored-wallets',
+  'kept-wallets',
+  'stored-kept-wallets',
+]
 export const NOTES = ['옛 호출자', '새 호출자 😀']
 const keysOf = (prefix: string) => Array.from({ length: 20 }, (_, i) => `${prefix} ${i}`)
 /** These are called until a step of a deploy has ended. */
@@ -45,7 +50,7 @@ export class Service {
   readonly #counts = new Map<string, number>()
   /** Each holder with each kind that it has served. */
   readonly #served = new Set<string>()
-  #hasMigration = false
+  #migrations = 0
   #processes = 0
   #rounds = 0
 
@@ -69,9 +74,9 @@ export class Service {
     return this.#counts.get(`${kind} ${key}`) ?? 0
   }
 
-  /** Replaces both holders, one at a time. */
-  async deploy(build: Build): Promise<void> {
-    this.#hasMigration = true
+  /** Replaces both holders, one at a time. The new ones have this number of migrations. */
+  async deploy(build: Build, migrations: number): Promise<void> {
+    this.#migrations = migrations
     for (const holder of [...this.#holders]) {
       await this.#addHolder(build)
       await this.#underTraffic(async () => assert.equal(await holder.calls.call('drain'), 'done'))
@@ -118,7 +123,7 @@ export class Service {
       },
       role,
       database: this.#database,
-      hasMigration: this.#hasMigration,
+      migrations: this.#migrations,
       release: build === 'previous' ? releasedLibrary() : undefined,
     })
     if (role === 'caller') this.#seeds.push(address)

@@ -8,6 +8,13 @@ import { PREVIOUS_RELEASE, withoutReleased } from '../../../support/released.ts'
 import { PostgresServer, sql, WITHOUT_POSTGRES } from '../../../support/servers/postgres-server.ts'
 import { BUSY_KEYS, KEYS, LEDGERS, NOTES, Service, WALLETS } from './service.ts'
 
+/** Each deploy, with the amount of one call in its wallets, and the IDs that their rows then have. */
+const DEPLOYS = [
+  { build: 'current', migrations: 1, cents: 100, ids: ['cents'] },
+  { build: 'previous', migrations: 1, cents: 100, ids: null },
+  { build: 'current', migrations: 2, cents: 1_000, ids: ['cents', '십분의 일'] },
+] as const
+
 async function checkLedgers(service: Service): Promise<void> {
   for (const kind of LEDGERS)
     for (const [i, key] of KEYS.entries()) {
@@ -24,18 +31,38 @@ test(`upgrades from ${PREVIOUS_RELEASE}, goes back and upgrades again, and loses
 }, async (t) => {
   const database = (await PostgresServer.start(t)).url()
   const service = await Service.start(t, database)
-  const storedWallets = async () => {
-    const rows = await sql(database, "SELECT key, state FROM folkmoot_objects WHERE kind = 'stored-wallets'")
-    return new Map(rows.map(({ key, state }) => [key, state]))
+  async function addToWallets(keys: string[]): Promise<void> {
+    for (const kind of WALLETS) for (const caller of [0, 1]) await service.add(caller, kind, keys)
   }
-  const inCents = (keys: string[]) =>
-    new Map(keys.map((key) => [key, { cents: 100 * service.countOf('stored-wallets', key) }]))
+  async function checkRows(
+    keys: string[],
+    { migrations, cents, ids }: (typeof DEPLOYS)[number],
+  ): Promise<void> {
+    for (const kind of ['stored-wallets', 'stored-kept-wallets'] as const) {
+      const columns = "key, state, types -> 'migrations' AS migrations, types -> 'ids' AS ids"
+      const rows = await sql(database, `SELECT ${columns} FROM folkmoot_objects WHERE kind = '${kind}'`)
+      for (const key of keys) {
+        const state = { cents: cents * service.countOf(kind, key) }
+        assert.deepEqual(
+          rows.find((row) => row.key === key),
+          { key, state, migrations, ids },
+        )
+      }
+    }
+  }
 
-  for (const build of ['current', 'previous', 'current'] as const) {
-    await service.deploy(build)
+  // Each of these keys is written once, and then lies dormant until the end.
+  const dormant = ['before any migration']
+  await addToWallets(dormant)
+  for (const deploy of DEPLOYS) {
+    await service.deploy(deploy.build, deploy.migrations)
     await checkLedgers(service)
-    for (const kind of WALLETS) for (const caller of [0, 1]) await service.add(caller, kind, BUSY_KEYS)
-    assert.deepEqual(await storedWallets(), inCents(BUSY_KEYS))
+    const key = `${deploy.build} with ${deploy.migrations}`
+    dormant.push(key)
+    await addToWallets([...BUSY_KEYS, key])
+    await checkRows([...BUSY_KEYS, key], deploy)
   }
+  await addToWallets(dormant)
+  await checkRows(dormant, DEPLOYS[2])
   t.diagnostic(`${service.countOf('ledgers', KEYS[0])} rounds of calls`)
 })

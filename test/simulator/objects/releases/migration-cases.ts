@@ -283,23 +283,6 @@ export function testMigrations(start: StartService): void {
     assert.deepEqual(await service.run(second.get('a').read()), wanted)
   })
 
-  test('fails a key whose value a late migration would overwrite, until that uses both', async (t) => {
-    const service = await start(t)
-    await service.run((await service.deploy(editable({ cents: 0 }))).get('a').set(['cents'], 300))
-    const late = await service.deploy(inCents)
-    await assert.rejects(service.run(late.get('a').read()), /"cents".* state\.cents/)
-    const to = (old: { balance: number; cents?: number }) => ({ cents: (old.cents ?? 0) + old.balance * 100 })
-    const mended = await service.deploy((cluster, setup) =>
-      objects(cluster, KIND, {
-        ...setup,
-        initial: { cents: 0 },
-        migrations: [{ id: 'cents', from: { balance: 0 }, to }],
-        methods: { read: (wallet) => wallet.cents },
-      }),
-    )
-    assert.equal(await service.run(mended.get('a').read()), 300)
-  })
-
   test('converts a state to another type', async (t) => {
     const service = await start(t)
     await service.run((await service.deploy(editable([]))).get('a').set(['0'], '차'))

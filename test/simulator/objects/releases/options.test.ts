@@ -21,7 +21,7 @@ test('throws at the start for wrong migrations, and names the entry', async (t) 
     { id: 'second', from: right.from },
     { id: 'second', to: right.to },
     { ...right, id: undefined },
-    { ...right, id: '' },
+    ...['', 1, 'a\0', '\ud83c', '가'.repeat(101)].map((id) => ({ ...right, id })),
     right,
     { id: 'second', from: right.from, to: () => ({}) },
     { id: 'second', from: { at: new URL('http://127.0.0.1') }, to: right.to },
@@ -31,6 +31,10 @@ test('throws at the start for wrong migrations, and names the entry', async (t) 
     { id: 'second', from: right.from, to: () => assert.fail('broken') },
   ])
     assert.throws(() => define([right, wrong]), { ...INVALID, message: /migrations\[1\]/ })
+  assert.throws(() => define([{ from: right.from, to: right.to }]), {
+    ...INVALID,
+    message: /migrations\[0\] needs an id\. Add a name .* \{ id: 'cents', from, to \}/,
+  })
   const saved = { open: () => ({ count: 0 }), save() {}, methods: COUNTERS.methods }
   assert.throws(() => objects(cluster, KIND, { ...saved, migrations: [right] }), {
     ...INVALID,

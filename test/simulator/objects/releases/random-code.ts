@@ -109,7 +109,7 @@ export function nextCode(
   const moveTo = (path: readonly string[], factor = 1): Code =>
     codeOf([...others, { ...old, path, scale: old.scale * factor }], (state) => {
       const value = takeAt(state, old.path)
-      if (value !== undefined) setAt(state, path, Number(value) * factor)
+      if (old.type === 'counter' || value !== undefined) setAt(state, path, Number(value) * factor)
       // A wrapper without its coupon still exists.
       else if (change === 'wrap') setAt(state, old.path, {})
     })

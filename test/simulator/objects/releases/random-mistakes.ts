@@ -4,21 +4,20 @@
  */
 import assert from 'node:assert/strict'
 import { memoryStorage, type Simulation, simulate } from 'folkmoot/simulator'
-import { encode, STATE_RULES } from '../../../../src/objects/values/encoding.ts'
 import { SeededRandom } from '../../../../src/util/random.ts'
+import { TYPES_MARK } from '../../../../src/util/types-mark.ts'
 import {
   type Change,
   type Code,
-  execute,
+  type Command,
   FIRST_CODE,
-  initialOf,
   nextCode,
   pick,
   type State,
   takeAt,
   valueAt,
 } from './random-code.ts'
-import { define, Model } from './random-releases.ts'
+import { define, Model, type Sort } from './random-releases.ts'
 import { KEYS, KIND } from './service.ts'
 
 export const MISTAKES = ['no spread', 'branch', 'reordered', 'overwritten', 'late', 'inserted'] as const
@@ -28,21 +27,23 @@ export type Mistake = (typeof MISTAKES)[number]
 const NEW_NAMES: readonly Change[] = ['add', 'drop', 'swap', 'rename']
 const CONVERSIONS: readonly Change[] = ['field', 'rename', 'scale', 'wrap']
 const [OLD_KEYS, NEW_KEYS] = [KEYS.slice(0, 8), KEYS.slice(8, 12)]
+const REFUSAL = /passed "f\d+" as migrations|\("f\d+"\) would lose state\./
 
 class Play {
-  declare sim: Simulation
   readonly history: string[] = []
-  readonly #counts: Record<string, number>
-  readonly #fills: boolean
+  /** Of releases and of calls. */
+  refusals = 0
+  readonly #sim: Simulation
+  readonly #sort: Sort
   readonly #random: SeededRandom
   readonly #storage = memoryStorage()
   readonly #models = new Map(KEYS.map((key) => [key, new Model()]))
   #code = FIRST_CODE
   #kind: ReturnType<typeof define> | undefined
 
-  constructor(seed: number, fills: boolean, counts: Record<string, number>) {
-    this.#counts = counts
-    this.#fills = fills
+  constructor(sim: Simulation, seed: number, sort: Sort) {
+    this.#sim = sim
+    this.#sort = sort
     this.#random = new SeededRandom(seed)
   }
 
@@ -119,46 +120,48 @@ class Play {
 
   /** Inserts a row in the present shape. If that is refused, it adds the number of migrations, as the manual says. */
   async #insert(key: string): Promise<void> {
-    const state = initialOf(this.#code)
-    const features = new Map(this.#code.features.map((feature) => [feature.id, feature]))
-    for (const { id, type } of features.values()) {
-      const command = { name: 'use', id, step: type === 'counter' ? 1 : 0 } as const
-      execute(this.#code, state, command)
-      this.#models.get(key)?.apply(command, features)
-    }
-    const text = encode('state', state, STATE_RULES)
-    await this.#write(key, text)
+    // The present release makes the row, which then loses all notes but the annotations of its types.
+    for (const { id, type } of this.#code.features)
+      await this.#call(key, { name: 'use', id, step: type === 'counter' ? 1 : 0 })
+    await this.#call(key, { name: 'add element', isInMap: true })
+    await this.#deploy(this.#code)
+    const [json, notes] = `${(await this.#rowOf(key))?.state}`.split(TYPES_MARK)
+    const { migrations, types } = JSON.parse(notes)
+    await this.#write(key, json + TYPES_MARK + JSON.stringify(types))
     if (await this.#use([key], true)) return
-    const [json, types] = text.split('\u001e')
-    await this.#write(key, `${json}\u001e{"migrations":${this.#code.migrations.length},"types":${types}}`)
+    await this.#write(key, json + TYPES_MARK + JSON.stringify({ migrations, types }))
     await this.#use([key])
   }
 
   async #write(key: string, state: string): Promise<void> {
-    const change = { key, expectedVersion: Object(await this.#rowOf(key)).version, state, alarm: undefined }
-    await this.sim.settled(this.#storage.write(KIND, [change], crypto.randomUUID()))
+    const change = { key, expectedVersion: (await this.#rowOf(key))?.version, state, alarm: undefined }
+    assert.deepEqual(await this.#sim.settled(this.#storage.write(KIND, [change], crypto.randomUUID())), [
+      true,
+    ])
   }
 
-  async #rowOf(key: string): Promise<unknown> {
-    return (await this.sim.settled(this.#storage.read(KIND, [key], true)))[0]
+  async #rowOf(key: string) {
+    const [row] = await this.#sim.settled(this.#storage.read(KIND, [key], true))
+    assert.ok(!(row instanceof Error))
+    return row
   }
 
   #next(changes?: readonly Change[]): Code {
     const id = `f${this.history.push('next')}`
-    return nextCode(this.#code, id, this.#fills, this.#random, changes)
+    return nextCode(this.#code, id, this.#sort.startsWith('initial'), this.#random, changes)
   }
 
   /** Returns whether it has started. */
   async #deploy(code: Code, mayFail = false): Promise<boolean> {
-    const [node] = this.sim.nodes
+    const [node] = this.#sim.nodes
     this.history.push(`${code.name} with ${code.migrations.map(({ id }) => id)}`)
     node.kill()
     await node.restart()
     try {
-      this.#kind = define(node.cluster, code, this.#fills ? 'initial, stored' : 'keep, stored', this.#storage)
+      this.#kind = define(node.cluster, code, this.#sort, this.#storage)
     } catch (error) {
       assert.ok(mayFail && /migrations\[\d+\] \("f\d+"\)/.test(`${error}`), `${error}`)
-      this.#count('refused at the start')
+      this.refusals++
       return false
     }
     this.#code = code
@@ -167,36 +170,31 @@ class Play {
 
   /** Uses each feature of each key. Returns whether all calls were served. */
   async #use(keys: readonly string[], mayFail = false): Promise<boolean> {
-    const features = new Map(this.#code.features.map((feature) => [feature.id, feature]))
-    let areServed = true
+    const refusals = this.refusals
     for (const key of keys) {
-      const [model, row] = [this.#models.get(key) ?? assert.fail(), await this.#rowOf(key)]
-      const uses = [...features.keys()].map(
-        (id) => ({ name: 'use', id, step: this.#random.below(2) }) as const,
-      )
-      for (const command of [
-        { name: 'add element', isInMap: pick(this.#random, [true, false]) } as const,
-        ...uses,
-      ]) {
-        const call = (this.#kind ?? assert.fail()).get(key).run(command, false)
-        const reply = await this.sim.settled(call.catch((error: Error) => error))
-        if (reply instanceof Error) {
-          assert.ok(mayFail, reply.message)
-          assert.match(reply.message, /passed "f\d+" as migrations|\("f\d+"\) would lose state\./)
-          assert.deepEqual(await this.#rowOf(key), row)
-          this.#count('refused')
-          areServed = false
-          break
-        }
-        assert.deepEqual(reply.result, model.apply(command, features), `${key} ${JSON.stringify(command)}`)
-        this.#count('served')
+      const row = await this.#rowOf(key)
+      try {
+        await this.#call(key, { name: 'add element', isInMap: pick(this.#random, [true, false]) })
+      } catch (error) {
+        if (!mayFail || !REFUSAL.test(`${error}`)) throw error
+        assert.deepEqual(await this.#rowOf(key), row)
+        this.refusals++
+        continue
       }
+      for (const { id } of this.#code.features)
+        await this.#call(key, { name: 'use', id, step: this.#random.below(2) })
     }
-    return areServed
+    return this.refusals === refusals
   }
 
-  #count(outcome: string): void {
-    this.#counts[outcome] = (this.#counts[outcome] ?? 0) + 1
+  async #call(key: string, command: Command): Promise<void> {
+    const { result } = await this.#sim.settled((this.#kind ?? assert.fail()).get(key).run(command, false))
+    const features = new Map(this.#code.features.map((feature) => [feature.id, feature]))
+    assert.deepEqual(
+      result,
+      this.#models.get(key)?.apply(command, features),
+      `${key} ${JSON.stringify(command)}`,
+    )
   }
 }
 
@@ -206,21 +204,17 @@ function without(state: State, path: readonly string[]): State {
   return copy
 }
 
-/** Adds the outcomes to `counts`. `fills`: the kind has `initial`, and not `open` and `keep`. */
-export async function playMistake(
-  seed: number,
-  mistake: Mistake,
-  fills: boolean,
-  counts: Record<string, number>,
-): Promise<void> {
-  const play = new Play(seed, fills, counts)
+/** Returns the number of refusals. */
+export async function playMistake(seed: number, mistake: Mistake, sort: Sort): Promise<number> {
   const logger = { debug() {}, info() {}, warn() {}, error() {} }
-  play.sim = await simulate({ seed, nodes: 1, options: { logger } })
+  const sim = await simulate({ seed, nodes: 1, options: { logger } })
+  const play = new Play(sim, seed, sort)
   try {
     await play.play(mistake)
+    return play.refusals
   } catch (cause) {
     throw new Error(`seed ${seed}: ${cause}, after: ${play.history.join('; ')}`, { cause })
   } finally {
-    await play.sim.end()
+    await sim.end()
   }
 }

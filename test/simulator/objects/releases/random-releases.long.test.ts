@@ -2,7 +2,6 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { IS_EXTENDED, SEED, scaled } from '../../../support/scale.ts'
 import { seedRange } from '../../campaign/stored-seeds.ts'
-import { MISTAKES, playMistake } from './random-mistakes.ts'
 import { playReleases, SORTS } from './random-releases.ts'
 
 const SEEDS = scaled(IS_EXTENDED ? 12 : 3)
@@ -18,12 +17,4 @@ for (const [i, sort] of SORTS.entries())
       OUTCOMES.filter((outcome) => counts[outcome] === undefined),
       [],
     )
-  })
-
-for (const mistake of MISTAKES)
-  test(`loses nothing through the mistake "${mistake}" and its way out, over ${SEEDS} seeds`, async (t) => {
-    const counts: Record<string, number> = {}
-    for (const seed of seedRange((SEED - 1) * SEEDS + 1, SEEDS))
-      for (const fills of [true, false]) await playMistake(seed, mistake, fills, counts)
-    t.diagnostic(JSON.stringify(counts))
   })
