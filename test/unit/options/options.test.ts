@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { InvalidArgument, InvalidOption } from '../../../src/errors/errors.ts'
+import { type RejoinOptions, validateRejoin } from '../../../src/options/addresses.ts'
 import { validateOptions } from '../../../src/options/options.ts'
 
 /** Accepts any options, as from an application without types. */
@@ -165,4 +166,14 @@ test('rejects options that are not an object', () => {
   for (const options of [null, 7, 'lan']) {
     assert.throws(() => Reflect.apply(validateOptions, undefined, [options, 'h']), InvalidArgument)
   }
+})
+
+test('a lone member backs off to 5 s, unless an interval of rejoin says otherwise', () => {
+  const intervals = (rejoin: RejoinOptions) => {
+    const { maxAloneInterval, maxInterval } = validateRejoin({ rejoin })
+    return [maxAloneInterval, maxInterval]
+  }
+  assert.deepEqual(intervals({}), [5_000, 30_000])
+  assert.deepEqual(intervals({ minInterval: 8_000 }), [8_000, 30_000])
+  assert.deepEqual(intervals({ maxInterval: 20_000 }), [20_000, 20_000])
 })

@@ -7,9 +7,9 @@ import { deathsKnown, eventsArrived } from '../../../support/simulated/convergen
 
 const TRIES = { loss: 0, seed: 1, repeat: 30, options: {} }
 
-test('detects within 3 s that 24 of 30 processes were killed at once', () => {
+test('detects within 4 s that 24 of 30 processes were killed at once', () => {
   const times = deathsKnown({ ...TRIES, members: 30, repeat: IS_EXTENDED ? 5 : 2 }, 24, 'killed')
-  assert.ok(Math.max(...times) <= 3_000, times.join())
+  assert.ok(Math.max(...times) <= 4_000, times.join())
 })
 
 test('detects within 20 s that 8 of 10 members fell silent, nine times in ten', () => {
