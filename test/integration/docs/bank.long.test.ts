@@ -8,10 +8,10 @@ import { IS_EXTENDED, SEED } from '../../support/scale.ts'
 import { PostgresServer, sql, WITHOUT_POSTGRES } from '../../support/servers/postgres-server.ts'
 import { edit } from './deploys/application.ts'
 import { type Instance, repeatDuring, startInstances, skip as withoutLinux } from './examples/instances.ts'
-import { blockWith } from './pages.ts'
+import { programOf } from './pages.ts'
 
 const skip = withoutLinux || WITHOUT_POSTGRES
-const RECIPE = blockWith('docs/guide/object-recipes.md', '// bank.mjs')
+const RECIPE = programOf('bank.mjs')
 const WALLETS = ['민지', '민수', 'ada', 'bob', 'eve', 'joe']
 const DEPOSIT_CENTS = 1_000
 const CLIENTS = 12

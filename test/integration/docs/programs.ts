@@ -3,9 +3,9 @@ import assert from 'node:assert/strict'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { eventually } from '../../support/eventually.ts'
-import { blocksOf } from './pages.ts'
+import { blocksOf, linksOf, textOf } from './pages.ts'
 
 /** Returns the code of each file. */
 export function writeRecipes(guide: string, folder: string): Map<string, string> {
@@ -13,9 +13,11 @@ export function writeRecipes(guide: string, folder: string): Map<string, string>
   for (const { code } of blocksOf(join('docs', 'guide', guide)).filter(({ info }) => info === 'js recipe')) {
     const [, name] = /^\/\/ (\S+\.mjs)\n/.exec(code) ?? []
     assert.ok(name, 'each recipe begins with the name of its file')
-    writeFileSync(join(folder, name), code)
     recipes.set(name, code)
   }
+  for (const { path } of linksOf(`docs/guide/${guide}`))
+    if (/^docs\/examples\/.*\.mjs$/.test(path)) recipes.set(basename(path), textOf(path))
+  for (const [name, code] of recipes) writeFileSync(join(folder, name), code)
   return recipes
 }
 
