@@ -23,7 +23,7 @@ async function start(t: TestContext, ...options: AdapterOptions[]) {
   const webs: Web[] = []
   let next: AdapterOptions
   const program = async (cluster: Cluster, node: SimulatedProcess) => {
-    if (next.tags !== undefined) await cluster.setTags(next.tags)
+    if (next.tags !== undefined && !next.emitOnly) await cluster.setTags(next.tags)
     const io = await startServer(cluster, next)
     webs.push({ node, io, client: new Client(io) })
   }
@@ -79,6 +79,16 @@ for (const [name, options] of Object.entries({ 'a server': {}, 'an emitter': { e
     await sim.until(() => !reader.client.isConnected, '10s')
   })
 }
+
+test('fetches from an emitter without the tags that has sent only during a partition', async (t) => {
+  const tags = { role: 'web' }
+  const { webs, cutOff, heal } = await start(t, { tags }, { tags, emitOnly: true })
+  const [reader, writer] = webs
+  await cutOff(reader)
+  writer.io.emit('news', 'only')
+  await heal()
+  assert.deepEqual(reader.client.news, ['only'])
+})
 
 test('lets no volatile broadcast and no fetch overtake a lost socketsLeave()', async (t) => {
   const { sim, webs, cutOff, heal } = await start(t, {}, {})
