@@ -1,9 +1,14 @@
 /** The command line of `npm run bench`. */
 import { join } from 'node:path'
 import { checkCapacity, MIN_MEMBERS } from '../test/support/large/capacity.ts'
-import { readReport } from '../test/support/report/files.ts'
-import type { Report } from '../test/support/report/report.ts'
+import {
+  CONFIGURATION_FLAGS,
+  CONFIGURATION_HELP,
+  readExperiment,
+} from '../test/support/report/configurations.ts'
+import type { Configuration, Report } from '../test/support/report/report.ts'
 import { Usage, wholeNumber } from '../test/support/usage.ts'
+import type { Requirement } from './requirements.ts'
 import { SECTIONS, type Section, type Settings, sectionOf } from './sections.ts'
 
 export interface Plan {
@@ -12,7 +17,7 @@ export interface Plan {
   isQuick: boolean
   isMarkdown: boolean
   folder: string
-  baseline: Report | undefined
+  saved: Report | undefined
 }
 
 const QUICK_SECTION_SECONDS = 30
@@ -31,40 +36,48 @@ Without flags, it measures a part of each section with a *, in about ten minutes
 To test your size: npm run bench -- --members 200
 To find the size that this machine carries: npm run bench -- --only sweep
 
-  --members N           forms a cluster of N live members, kills one and replaces ten, beside
-                        Serf's Go library if that is installed. It does not need root
-  --only SECTION,...    runs these sections in full
-  --quick               runs at tiny sizes, only to show that the sections work
-  --out FOLDER          for report.html, report.json and the plots (default bench/results/local).
-                        The report there keeps the results of other sections
-  --markdown            prints the tables as Markdown
-  --compare FILE        prints the changes since the report.json of another run
-  --rows ROW,...        measures only these rows of a section
-  --systems SYSTEM,...  measures only these systems. bench/README.md lists rows and systems
-  --tries N             the number of runs, rounds, crashes or seeds
-  --release             measures the previous release too
-  --twice               enters the first system again as the last, to check that position does not matter
-  --members N,...       with --only large or sweep: the sizes of the clusters
-  --rate N              large, sweep: joins a second (default 15, falling to 8 for 1,000 members)
-  --limit SECONDS       large, sweep: the longest wait for a result
-  --partition SECONDS   large: how long a partition lasts before it heals (default 36)
+  --members N               measures N live members: joins, idle costs, user events, a kill, ten
+                            replacements and a lost host. It does not need root, and measures
+                            Serf's Go library too, unless it compares
+${CONFIGURATION_HELP}
+                            Options need --members without --only
+  --only SECTION,...        runs these sections in full
+  --quick                   runs at tiny sizes, only to show that the sections work
+  --out FOLDER              for report.html, report.json and the plots (default bench/results/local).
+                            The report there keeps the results of other sections
+  --markdown                prints the tables as Markdown
+  --rows ROW,...            measures only these rows of a section
+  --systems SYSTEM,...      measures only these systems. bench/README.md lists rows and systems
+  --release                 measures the previous release too
+  --twice                   enters the first system again as the last, to check that position does not matter
+  --members N,...           with --only large or sweep: the sizes of the clusters
+  --rate N                  large, sweep: joins a second (default 15, falling to 8 for 1,000 members)
+  --limit SECONDS           large, sweep: the longest wait for a result
+  --partition SECONDS       large: how long a partition lasts before it heals (default 36)
 
 Sections, their rough durations, and what they need. They measure less without a part in brackets.
 ${SECTIONS.map(helpLine).join('\n')}`)
 
 /** What `--members` measures without `--only`. */
-function sizeStep(given: Settings): Plan['steps'][number] {
+function sizeStep(
+  given: Settings,
+  configurations: Configuration[],
+  isComparison: boolean,
+): Plan['steps'][number] {
   const {
-    rows = ['join', 'crash', 'deploy'],
-    systems = ['Folkmoot', 'Serf'],
+    rows = ['join', 'idle', 'flow', 'crash', 'deploy', 'unreachable'],
+    systems = isComparison ? ['Folkmoot'] : ['Folkmoot', 'Serf'],
     limitMs = SIZE_LIMIT_MS,
   } = given
+  if (configurations.length > 1 && !systems.includes('Folkmoot'))
+    throw new Error('--compare changes the options of Folkmoot, which --systems leaves out')
   const large = sectionOf('large')
-  const section =
-    given.rows === undefined ? { ...large, uses: large.uses?.filter((one) => one !== 'root') ?? [] } : large
+  const isUsed = (one: Requirement) =>
+    (one !== 'root' || given.rows !== undefined) && (one !== 'Go' || systems.join() !== 'Folkmoot')
+  const section = { ...large, uses: large.uses?.filter(isUsed) ?? [] }
   // The section replaces this estimate with its first line.
   const seconds = 60 * (large.overview ?? large).minutes
-  return { section, settings: { ...given, rows, systems, limitMs, repeats: 1 }, seconds }
+  return { section, settings: { ...given, rows, systems, limitMs, configurations, repeats: 1 }, seconds }
 }
 
 /** Exits with the reason if a flag is wrong. */
@@ -74,10 +87,9 @@ export function readPlan(): Plan {
     quick: { type: 'boolean', default: false },
     out: { type: 'string', default: join(import.meta.dirname, '..', '..', 'bench', 'results', 'local') },
     markdown: { type: 'boolean', default: false },
-    compare: { type: 'string' },
+    ...CONFIGURATION_FLAGS,
     rows: { type: 'string' },
     systems: { type: 'string' },
-    tries: { type: 'string' },
     release: { type: 'boolean', default: false },
     twice: { type: 'boolean', default: false },
     members: { type: 'string' },
@@ -85,30 +97,33 @@ export function readPlan(): Plan {
     limit: { type: 'string' },
     partition: { type: 'string' },
   })
-  const numberOf = (flag: 'tries' | 'rate' | 'limit' | 'partition', unit = 1) =>
+  const numberOf = (flag: 'rate' | 'limit' | 'partition', unit = 1) =>
     flags[flag] === undefined ? undefined : unit * wholeNumber(flag, flags[flag])
   return usage.check(() => {
     const isOverview = flags.only === undefined && flags.members === undefined
     if (isOverview && (flags.rows ?? flags.systems) !== undefined)
       throw new Error('--rows and --systems need --only or --members, since each section has its own')
+    const { configurations, saved, tries } = readExperiment(flags)
+    const isSizeTest = flags.only === undefined && !isOverview
+    if (!isSizeTest && configurations.some(({ changes }) => changes !== ''))
+      throw new Error('the options of --set and --compare need --members without --only')
     const given: Settings = {
       size: flags.quick ? 'quick' : 'full',
       withRelease: flags.release,
       twice: flags.twice,
       rows: flags.rows?.split(','),
       systems: flags.systems?.split(','),
-      tries: numberOf('tries'),
+      tries,
       members: flags.members?.split(',').map((size) => wholeNumber('members', size, MIN_MEMBERS)),
       joinsPerSecond: numberOf('rate'),
       limitMs: numberOf('limit', 1_000),
       partitionMs: numberOf('partition', 1_000),
     }
-    const baseline = flags.compare === undefined ? undefined : readReport(flags.compare)
-    const plan = { isOverview, isQuick: flags.quick, isMarkdown: flags.markdown, folder: flags.out, baseline }
+    const plan = { isOverview, isQuick: flags.quick, isMarkdown: flags.markdown, folder: flags.out, saved }
     // The sweep finds the limit of the machine by itself.
     if (flags.only?.split(',').some((name) => sectionOf(name).name === 'large') ?? true)
       for (const members of given.members ?? []) checkCapacity(members)
-    if (flags.only === undefined && !isOverview) return { ...plan, steps: [sizeStep(given)] }
+    if (isSizeTest) return { ...plan, steps: [sizeStep(given, configurations, flags.compare !== undefined)] }
     const sections = flags.only?.split(',').map(sectionOf) ?? SECTIONS.filter(({ overview }) => overview)
     const steps = [...new Set(sections)].map((section) => {
       const overview = isOverview ? section.overview : undefined

@@ -2,15 +2,17 @@
 import { pushPullPeriod } from '../../src/gossip/table/protocol-rules.ts'
 import { LAN } from '../../src/options/defaults.ts'
 import { MIN_MEMBERS } from '../../test/support/large/capacity.ts'
-import { completionCell, gossipEndCell } from '../../test/support/large/cells.ts'
+import { completionCell, courseOf, gossipEndCell } from '../../test/support/large/cells.ts'
 import { hasFirewall } from '../../test/support/large/firewall.ts'
 import type { Measurement } from '../../test/support/large/large-cluster.ts'
 import type { Kind } from '../../test/support/large/pack.ts'
+import { MIN_SETTLE_MS } from '../../test/support/large/rest.ts'
 import {
   chooseSystems,
   DEPLOY,
   defaultJoinRate,
   expectedSeconds,
+  FLOW,
   LIMITS_MS,
   replacementRate,
   runTrial,
@@ -20,8 +22,10 @@ import {
   type TrialOrder,
 } from '../../test/support/large/trial.ts'
 import { verdictOn } from '../../test/support/large/verdict.ts'
-import type { Cell, Context, SectionResult, Table } from '../../test/support/report/report.ts'
+import { DEFAULT_CONFIGURATION, describeOptions } from '../../test/support/report/configurations.ts'
+import type { Cell, Context, Plot, SectionResult, Table } from '../../test/support/report/report.ts'
 import { formatCell, formatNumber, spreadOf } from '../../test/support/report/statistics.ts'
+import { wrongEntriesPlot } from '../../test/support/report/wrong-entries.ts'
 import { checkNames } from '../../test/support/usage.ts'
 import { entrantsOf } from '../schedule.ts'
 
@@ -32,6 +36,8 @@ type Row = Record<string, Cell>
 const FULL = { members: 300, pods: 200, repeats: 3, partitionMs: 36_000 }
 const QUICK = { members: MIN_MEMBERS, pods: MIN_MEMBERS, repeats: 1, partitionMs: 12_000 }
 const QUICK_IDLE_MS = 2_000
+/** A test of the user's size has no time for a whole push/pull period. */
+const SHORT_IDLE = { settleMs: MIN_SETTLE_MS, idleMs: 15_000 }
 
 const DEFAULT_SCENARIOS: readonly Scenario[] = [
   'join',
@@ -43,20 +49,23 @@ const DEFAULT_SCENARIOS: readonly Scenario[] = [
   'heal',
   'replace',
 ]
-const FIREWALL_SCENARIOS: readonly Scenario[] = ['unreachable', 'isolated', 'partition', 'heal']
+const FIREWALL_SCENARIOS: readonly Scenario[] = ['isolated', 'partition', 'heal']
 /** In these, the members with their own process only follow the news. */
-const OWN_PROCESS_SCENARIOS: readonly Scenario[] = ['join', 'burst', 'deploy']
+const OWN_PROCESS_SCENARIOS: readonly Scenario[] = ['join', 'burst', 'flow', 'deploy']
 const OWN_PROCESS_CPU = 'CPU of a standalone member, ms'
+const OWN_PROCESS = ', own process'
+const IDLE_CPU = 'CPU ms/s'
 
 const TITLES: Record<Scenario, (order: TrialOrder) => string> = {
   join: ({ joinsPerSecond }) => `all join, ${joinsPerSecond} a second`,
   burst: () => 'all join at once',
   idle: ({ idleMs }) => `an idle member, over ${formatNumber(idleMs / 1_000)} s`,
   event: () => 'a user event',
+  flow: () => `${FLOW.events} user events, ${1_000 / FLOW.intervalMs} a second`,
   crash: () => 'a process is killed',
   newcomer: () => 'one more member joins',
   deploy: () => `${DEPLOY.replacements} members are replaced, one a second`,
-  unreachable: () => 'a member becomes unreachable',
+  unreachable: () => 'a host is lost',
   isolated: () => 'one member loses all others',
   partition: () => 'each half loses the other',
   heal: ({ partitionMs = 0 }) => `a partition heals after ${partitionMs / 1_000} s`,
@@ -131,10 +140,10 @@ function formationCells(runs: readonly Run[]): Row {
 function idleRows({ system, label }: Order, runs: readonly Run[]): Row[] {
   const costs = runs.flatMap(({ idle }) => idle)
   const nameOf = ({ kind, isPacked }: Trial['idle'][number]) =>
-    `${kind === system ? label : `${label}, ${kind}`}, ${isPacked ? 'packed' : 'own process'}`
+    `${kind === system ? label : `${label}, ${kind}`}${isPacked ? ', packed' : OWN_PROCESS}`
   return groupBy(costs, nameOf).map(([name, tries]) => ({
     system: name,
-    'CPU ms/s': spreadOf(tries.map(({ cpuMsPerSecond }) => cpuMsPerSecond)),
+    [IDLE_CPU]: spreadOf(tries.map(({ cpuMsPerSecond }) => cpuMsPerSecond)),
     MiB: spreadOf(tries.map(({ mebibytes }) => mebibytes)),
     'datagrams/s': spreadOf(tries.map(({ datagrams }) => datagrams)),
     'bytes/s': spreadOf(tries.map(({ bytes }) => bytes)),
@@ -187,7 +196,18 @@ function tablesOf(runs: readonly Run[]): Table[] {
     .filter(({ rows, note }) => rows.length > 0 || note !== '')
 }
 
-function summaryOf({ title, rows }: Table): Row[] {
+function idleSummaryOf({ title, rows }: Table): Row[] {
+  const standalone = rows.filter(({ system }) => String(system).endsWith(OWN_PROCESS))
+  return [IDLE_CPU, 'MiB', 'bytes/s'].map((column) => ({
+    measurement: `${title}, ${column}`,
+    ...Object.fromEntries(
+      standalone.map((row) => [String(row.system).replace(OWN_PROCESS, ''), row[column]]),
+    ),
+  }))
+}
+
+function summaryOf({ title, rows, note }: Table): Row[] {
+  if (rows.some((row) => IDLE_CPU in row)) return idleSummaryOf({ title, rows, note })
   const bySystem = (column: string) => Object.fromEntries(rows.map((row) => [row.system, row[column] ?? '']))
   if (!rows.some((row) => 'complete, s' in row)) return []
   return [
@@ -216,17 +236,61 @@ function verdictTable(runs: readonly Run[]): Table {
   }
 }
 
-function resultOf(runs: readonly Run[]): SectionResult {
+/** Of the first size. */
+function plotOf(runs: readonly Run[]): Plot {
+  const [[title, alike]] = groupBy(runs, ({ order }) => clusterTitle(order))
+  const courses = groupBy(alike, ({ order }) => order.label).map(([label, tries]) =>
+    courseOf(
+      label,
+      tries.flatMap(({ measurements }) => measurements),
+    ),
+  )
+  return wrongEntriesPlot(title, courses)
+}
+
+function methodOf(runs: readonly Run[], { configurations }: Context): string {
+  const has = (is: (order: Order) => boolean) => runs.some(({ order }) => is(order))
+  return [
+    'Live members on real sockets join a seed in its own process.',
+    configurations !== undefined && describeOptions(configurations),
+    has(({ system }) => system === 'Serf') && 'Serf has the defaults of its LAN profile.',
+    !has(({ options }) => options?.encryptionKeys !== undefined) && 'All members encrypt their traffic.',
+    '"Complete" is the time from the last action until every member has the result, and ">" marks a try that reached its limit. CPU time and traffic are totals of all members from the first action until then, and until gossip has ended. A member is falsely failed if one that can reach it reports it as failed. Most members share their process with others, so "CPU of a standalone member" shows what a member costs in a real service. "Saturated" is the time in which a process had more work than it got CPU time for.',
+    has(({ scenarios }) => scenarios.includes('idle')) &&
+      'The summary has the idle costs of a standalone member.',
+    has(({ scenarios }) => scenarios.includes('unreachable')) &&
+      `A lost host is ${hasFirewall() ? 'cut off by a firewall' : 'a frozen process'}.`,
+  ]
+    .filter(Boolean)
+    .join(' ')
+}
+
+function resultOf(runs: readonly Run[], context: Context): SectionResult {
   const tables = groupBy(runs, ({ order }) => clusterTitle(order)).flatMap(([, alike]) => tablesOf(alike))
   const verdicts = verdictTable(runs)
   return {
     title: 'Clusters of live members',
-    method:
-      'Live members on real sockets join a seed in its own process, at a fixed rate or at once. "Complete" is the time until every member has the result, and ">" marks a try that reached its limit. CPU time and traffic are totals of all members until then, and until gossip has ended. A member is falsely failed if one that can reach it reports it as failed. Most members share their process with others, so "CPU of a standalone member" shows what a member costs in a real service. "Saturated" is the time in which a process had more work than it got CPU time for.',
+    method: methodOf(runs, context),
     tables: [...tables, verdicts],
     summary: [...verdicts.rows, ...tables.flatMap(summaryOf)],
-    plots: [],
+    plots: runs.length === 0 ? [] : [plotOf(runs)],
+    ...(context.configurations && { configurations: context.configurations.map(({ label }) => label) }),
   }
+}
+
+/** Folkmoot enters once for each configuration. The other systems take part with the first. */
+function entrantsIn(context: Context): Pick<Order, 'system' | 'label' | 'options'>[] {
+  const [baseline, ...changed] = context.configurations ?? [DEFAULT_CONFIGURATION]
+  return entrantsOf(chooseSystems(context, ['Folkmoot', 'Serf', 'mixed']), context.twice).flatMap(
+    (entrant) => [
+      { ...entrant, options: baseline.options },
+      ...(entrant.label === baseline.label ? changed : []).map(({ label, options }) => ({
+        ...entrant,
+        label,
+        options,
+      })),
+    ],
+  )
 }
 
 /** A burst and a replacement each need a cluster of their own. All other scenarios share one. */
@@ -239,7 +303,7 @@ function ordersOf(context: Context): Order[] {
     scenarios.filter((scenario) => scenario !== 'replace'),
     (scenario) => String(scenario === 'burst'),
   ).map(([, group]) => group)
-  const entrants = entrantsOf(chooseSystems(context, ['Folkmoot', 'Serf', 'mixed']), context.twice)
+  const entrants = entrantsIn(context)
   const ordersAt = (members: number, groups: readonly Scenario[][]): Order[] => {
     const shared = {
       members,
@@ -247,6 +311,7 @@ function ordersOf(context: Context): Order[] {
       joinsPerSecond: context.joinsPerSecond ?? defaultJoinRate(members),
       // Members that start together have their push/pulls together, so only a whole period is fair.
       idleMs: scope === QUICK ? QUICK_IDLE_MS : pushPullPeriod(LAN.pushPullInterval, members),
+      ...(scope === FULL && context.configurations !== undefined && SHORT_IDLE),
       partitionMs: context.partitionMs ?? scope.partitionMs,
       limitMs: context.limitMs,
     }
@@ -276,7 +341,7 @@ export async function run(context: Context): Promise<SectionResult> {
     )
     const trial = await runTrial(order)
     runs.push({ ...trial, order })
-    context.keep?.(resultOf(runs))
+    context.keep?.(resultOf(runs, context))
     for (const [, tries] of groupBy(trial.measurements, (one) => one.scenario)) {
       const [{ scenario }] = tries
       const cells = Object.entries(measurementCells(scenario, tries))
@@ -285,5 +350,5 @@ export async function run(context: Context): Promise<SectionResult> {
       )
     }
   }
-  return resultOf(runs)
+  return resultOf(runs, context)
 }

@@ -10,7 +10,7 @@ import { hasFirewalls, inNamespace, VirtualNetwork } from '../support/networks/v
 import { killAtExit } from '../support/processes/child-process.ts'
 import { serfVersion } from '../support/report/machine.ts'
 import type { Prepared } from './network.ts'
-import type { Scenario } from './pool.ts'
+import type { Scenario, SizeOrder } from './pool.ts'
 import type { ScenarioResult } from './report.ts'
 import type { PlayOrder } from './scenario-process.ts'
 
@@ -29,8 +29,7 @@ export interface PlayOptions {
   duration: number | undefined
   /** The number of faults, for scenarios that count them. */
   steps?: number | undefined
-  /** The number of members, for scenarios that leave it open. */
-  size?: number | undefined
+  size?: SizeOrder | undefined
   /** Namespaces with a firewall, or the loopback of this machine. */
   network: 'namespaces' | 'loopback'
   /** A built checkout, for scenarios that run the packed package. Default: the compiled sources. */
@@ -71,7 +70,7 @@ export async function play(
         ...prepared,
       },
       prepared.bridge,
-      scenario.timesAt?.(size).longestMs ?? 0,
+      scenario.timesAt?.(size, duration ?? scenario.duration).longestMs ?? 0,
     )
   } finally {
     end()

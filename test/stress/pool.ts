@@ -10,6 +10,7 @@ import { eventually } from '../support/eventually.ts'
 import type { Machine } from '../support/networks/virtual-network.ts'
 import { memoryOf } from '../support/processes/process-cost.ts'
 import { heldBy } from '../support/processes/thread-memory.ts'
+import type { Configuration } from '../support/report/report.ts'
 import type { Machines } from './network.ts'
 import {
   AgentMember,
@@ -20,6 +21,13 @@ import {
   type PoolMember,
 } from './pool-members.ts'
 import { type Failure, type Recovery, RunRecord } from './record.ts'
+
+/** What `--members`, `--set`, `--compare` and `--tries` choose. */
+export interface SizeOrder {
+  members?: number | undefined
+  configurations?: readonly Configuration[]
+  tries?: number | undefined
+}
 
 export interface Scenario {
   /** One word, for the command line. */
@@ -36,8 +44,8 @@ export interface Scenario {
   duration: number
   /** Whether the command line cannot change that. */
   hasFixedDuration?: true
-  /** For a scenario that takes `--members`: how long it takes besides its faults, and the longest. */
-  timesAt?(members: number | undefined): { expectedMs: number; longestMs: number }
+  /** For a scenario that takes `--members`: how long it takes besides one `duration`, and the longest. */
+  timesAt?(size: SizeOrder | undefined, duration: number): { expectedMs: number; longestMs: number }
   play(pool: StressPool): Promise<void>
 }
 
@@ -63,8 +71,7 @@ export interface StressPoolOptions {
   random: SeededRandom
   /** The number of faults, for scenarios that count them. */
   steps?: number | undefined
-  /** The size of the cluster, for scenarios that leave it open. */
-  size?: number | undefined
+  size?: SizeOrder | undefined
   /** How long the faults last, in milliseconds. */
   duration: number
   /** The caller deletes it. */
@@ -123,7 +130,7 @@ export class StressPool {
     return this.#options.steps
   }
 
-  get size(): number | undefined {
+  get size(): SizeOrder | undefined {
     return this.#options.size
   }
 

@@ -4,6 +4,7 @@
  * so they are those of `wallClock()`.
  */
 import { wallClock } from '../support/processes/child-process.ts'
+import type { SectionResult } from '../support/report/report.ts'
 
 export type MemberKind = 'folkmoot' | 'serf'
 
@@ -82,6 +83,9 @@ export interface Recovery {
   differing: string[]
 }
 
+/** What a scenario adds to its section of the report. */
+export type Figures = Pick<SectionResult, 'method' | 'plots' | 'summary' | 'configurations'>
+
 /** More failures are counted and not kept. */
 const MAX_FAILURES = 20_000
 const MAX_TRACES = 20
@@ -124,6 +128,7 @@ export class RunRecord {
   /** Why the machine was too small for a verdict, if it was. */
   inconclusive: string | undefined
   recoveries: Recovery[] = []
+  figures: Figures | undefined
   readonly memory = new Map<string, MemorySeries>()
 
   failed(failure: Failure): void {

@@ -4,11 +4,13 @@
  */
 import type { Plot, Result } from '../support/report/report.ts'
 import type { Scenario } from './pool.ts'
-import type { MemorySample, MemorySeries, RunRecord, Trace } from './record.ts'
+import type { Figures, MemorySample, MemorySeries, RunRecord, Trace } from './record.ts'
 import { type Verdict, verdictsOf } from './verdicts.ts'
 
 const MIB = 2 ** 20
 const MINUTE = 60_000
+const POOL_METHOD =
+  'Most scenarios mix Folkmoot and Serf agents, in network namespaces of their own if there is root. A failure is false if the member was neither killed, frozen nor cut off from the one that declared it.'
 const FIGURES_NOTE =
   'Suspicions: begun by Folkmoot; they show that the faults had an effect. Declared failed: rightly or not. Heard by: the share of the members that heard an event. Some scenarios send more events than gossip can carry, and some have two separate clusters. A scenario with empty cells starts its own members, and its figures are in its rules below.'
 
@@ -22,6 +24,7 @@ export interface ScenarioResult {
   /** For the table. */
   numbers: Record<string, number>
   memory: MemorySeries[]
+  figures?: Figures
   /** Of false failures. */
   traces?: Trace[]
   /** The version and commit, since a report keeps the results of earlier runs. */
@@ -53,6 +56,7 @@ export function scenarioResult(
       'one view, ms': Math.round(Math.max(...recoveries.map(({ agreedAfter }) => agreedAfter ?? Number.NaN))),
     },
     memory: [...record.memory.values()],
+    ...(record.figures !== undefined && { figures: record.figures }),
     ...(record.traces.length === 0 ? {} : { traces: record.traces }),
   }
 }
@@ -123,8 +127,7 @@ export function summaryOf(results: readonly ScenarioResult[]): Result {
   return {
     name: 'stress',
     title: 'Stress',
-    method:
-      'Most scenarios mix Folkmoot and Serf agents, in network namespaces of their own if there is root. A failure is false if the member was neither killed, frozen nor cut off from the one that declared it.',
+    method: hasFigures ? POOL_METHOD : '',
     tables: [
       {
         title: 'Scenarios',
@@ -148,7 +151,10 @@ export function summaryOf(results: readonly ScenarioResult[]): Result {
   }
 }
 
-export function resultOf(scenario: Scenario, { name, verdicts, memory, folkmoot }: ScenarioResult): Result {
+export function resultOf(
+  scenario: Scenario,
+  { name, verdicts, memory, figures, folkmoot }: ScenarioResult,
+): Result {
   const rows = verdicts.map(({ aim, measured, verdict }) => ({
     rule: aim,
     verdict: wordOf(verdict),
@@ -161,10 +167,11 @@ export function resultOf(scenario: Scenario, { name, verdicts, memory, folkmoot 
   return {
     name,
     title: scenario.title,
-    method: scenario.about,
+    ...figures,
+    method: [scenario.about, figures?.method].filter(Boolean).join(' '),
     remark: folkmoot === undefined ? '' : `Played with Folkmoot ${folkmoot}.`,
     tables: [{ title: 'Rules', rows, note: '' }],
-    plots: plots.filter(({ series }) => series.some(({ points }) => points.length > 2)),
+    plots: figures?.plots ?? plots.filter(({ series }) => series.some(({ points }) => points.length > 2)),
   }
 }
 

@@ -6,9 +6,12 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { parseDuration } from '../../src/util/durations.ts'
 import { checkCapacity, MIN_MEMBERS } from '../support/large/capacity.ts'
+import { comparisonsOf } from '../support/report/compare.ts'
+import { CONFIGURATION_FLAGS, CONFIGURATION_HELP, readExperiment } from '../support/report/configurations.ts'
 import { emptyReport, writeReport } from '../support/report/files.ts'
 import { serfVersion } from '../support/report/machine.ts'
 import { Progress } from '../support/report/progress.ts'
+import { showTable, summaryTable } from '../support/report/terminal.ts'
 import { folkmootVersion } from '../support/report/version.ts'
 import { Usage, wholeNumber } from '../support/usage.ts'
 import type { Scenario } from './pool.ts'
@@ -37,8 +40,6 @@ const usage = new Usage(`Usage: npm run stress -- [FLAGS]
 
 Without flags, it plays ${DEFAULT_SCENARIOS.join(', ')}, in about five minutes.
 
-  --members N       plays the scenario "size": churn and a partition among N live members.
-                    It does not need root
   --list            describes the scenarios, and names those that judge memory in long runs
   --only NAME,...   plays these scenarios
   --all             plays all soak tests, in about 40 minutes
@@ -50,11 +51,16 @@ Without flags, it plays ${DEFAULT_SCENARIOS.join(', ')}, in about five minutes.
   --loopback        leaves out the scenarios that need a firewall, as without root
   --package FOLDER  the checkout whose lib/ runs, in scenarios that name this flag (default: this one)
 
+To test your size, without root:
+  --members N               plays the scenario "size": churn, a lost host and a partition among N live members
+${CONFIGURATION_HELP}
+
 The exit status is 1 if a verdict is not met, and 3 if this machine was too small for one.`)
 
 const flags = usage.flags({
   list: { type: 'boolean', default: false },
   members: { type: 'string' },
+  ...CONFIGURATION_FLAGS,
   only: { type: 'string' },
   all: { type: 'boolean', default: false },
   for: { type: 'string' },
@@ -68,20 +74,23 @@ const flags = usage.flags({
 const { networkHere, play } = await import('./play.ts')
 const { SCENARIOS, SOAK_TESTS, scenarioOf } = await import('./scenarios/index.ts')
 const defaults = flags.members === undefined ? DEFAULT_SCENARIOS : ['size']
-const { chosen, duration, steps, size, fixedSeed } = usage.check(() => ({
+const { chosen, duration, steps, members, fixedSeed } = usage.check(() => ({
   chosen: [
     ...new Set(flags.only?.split(',').map(scenarioOf) ?? (flags.all ? SOAK_TESTS : defaults.map(scenarioOf))),
   ],
   duration: flags.for === undefined ? undefined : Number(parseDuration(flags.for) / NANOSECONDS),
   steps: flags.steps === undefined ? undefined : wholeNumber('steps', flags.steps, 1),
-  size: flags.members === undefined ? undefined : wholeNumber('members', flags.members, MIN_MEMBERS),
+  members: flags.members === undefined ? undefined : wholeNumber('members', flags.members, MIN_MEMBERS),
   fixedSeed: flags.seed === undefined ? undefined : wholeNumber('seed', flags.seed, 0),
 }))
-if (size !== undefined) {
-  if (!chosen.some(({ timesAt }) => timesAt !== undefined))
-    usage.fail('--members applies only to the scenario "size", which --only leaves out')
-  usage.check(() => checkCapacity(size))
-}
+const { saved, ...experiment } = usage.check(() => readExperiment(flags))
+const size = { members, ...experiment }
+const sizeFlags = (['members', 'set', 'compare', 'tries'] as const).filter(
+  (flag) => flags[flag] !== undefined,
+)
+if (sizeFlags.length > 0 && !chosen.some(({ timesAt }) => timesAt !== undefined))
+  usage.fail(`--${sizeFlags[0]} applies only to the scenario "size", which is not among the chosen ones`)
+if (members !== undefined) usage.check(() => checkCapacity(members))
 
 const network = flags.loopback ? 'loopback' : networkHere
 const folkmoot = usage.check(() =>
@@ -126,7 +135,9 @@ async function playAll(scenarios: readonly Scenario[], played: ScenarioResult[])
       name,
       seconds:
         OVERHEAD_SECONDS +
-        ((hasFixedDuration ? ownMs : (duration ?? ownMs)) + (timesAt?.(size).expectedMs ?? 0)) / 1_000,
+        ((hasFixedDuration ? ownMs : (duration ?? ownMs)) +
+          (timesAt?.(size, duration ?? ownMs).expectedMs ?? 0)) /
+          1_000,
     })),
   )
   for (const scenario of playable) {
@@ -146,11 +157,16 @@ async function playAll(scenarios: readonly Scenario[], played: ScenarioResult[])
   }
 }
 
+/** For a POSIX shell. */
+function quoted(text: string): string {
+  return /^[\w=,./-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`
+}
+
 function repeatCommand({ name, seed }: ScenarioResult): string {
   const options = [
     flags.for !== undefined && `--for ${flags.for}`,
     steps !== undefined && `--steps ${steps}`,
-    size !== undefined && name === 'size' && `--members ${size}`,
+    ...(name === 'size' ? sizeFlags : []).map((flag) => `--${flag} ${quoted(String(flags[flag]))}`),
     flags.loopback && '--loopback',
     flags.package !== root && `--package ${JSON.stringify(flags.package)}`,
   ]
@@ -183,7 +199,13 @@ function save(played: readonly ScenarioResult[], folder: string): void {
   const all = [...kept, ...played].sort((a, b) => order.indexOf(a.name) - order.indexOf(b.name))
   const results = [summaryOf(all), ...all.map((one) => resultOf(scenarioOf(one.name), one))]
   writeFileSync(file, `${JSON.stringify(all, null, 1)}\n`)
-  const report = { ...emptyReport('full'), folkmoot, results, skipped: skippedBeside(played) }
+  const measured = results.filter((one) => one.configurations && played.some(({ name }) => name === one.name))
+  const comparisons = comparisonsOf(measured, saved)
+  const report = { ...emptyReport('full'), folkmoot, results, comparisons, skipped: skippedBeside(played) }
+  if (all.every(({ name }) => name === 'size')) report.serf = ''
+  if (measured.length > 0)
+    for (const table of comparisons.length > 0 ? comparisons : [summaryTable(report)])
+      console.log(`\n${showTable(table)}`)
   console.log(`Report: ${writeReport(report, HEADING, folder)}`)
 }
 

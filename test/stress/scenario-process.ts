@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { SeededRandom } from '../../src/util/random.ts'
 import { writeThreadMemoryTo } from '../support/processes/thread-memory.ts'
 import { Machines, type Prepared } from './network.ts'
-import { StressPool } from './pool.ts'
+import { type SizeOrder, StressPool } from './pool.ts'
 import { type ScenarioResult, scenarioResult } from './report.ts'
 import { scenarioOf } from './scenarios/index.ts'
 
@@ -17,7 +17,7 @@ export interface PlayOrder extends Prepared {
   /** How long the faults last, in milliseconds. */
   duration: number
   steps: number | undefined
-  size: number | undefined
+  size: SizeOrder | undefined
   folder: string
   hasSerf: boolean
   build: string | undefined

@@ -17,7 +17,7 @@ const skip = (hasFirewall() && hasSerfLibrary) || IS_CI ? false : 'needs root, n
 
 describe('large clusters', { concurrency: true, skip }, () => {
   test('a mixed cluster has a time and counts in each scenario', async () => {
-    const rows = ['join', 'crash', 'newcomer', 'partition']
+    const rows = ['join', 'flow', 'crash', 'newcomer', 'partition']
     const { tables } = await large.run({ ...QUICK, systems: ['mixed'], rows })
     assert.equal(tables.pop()?.title, 'Verdict')
     assert.equal(tables.length, rows.length)

@@ -6,9 +6,9 @@ const MEMBERS = 100
 const [IDLE, BUSY] = [2 * MEMBERS, 20 * MEMBERS]
 
 /** The seconds that a meter counts, given the datagrams of each second. */
-function countedSeconds(datagramsPerSecond: number[], goalSecond: number): number {
+function countedSeconds(datagramsPerSecond: number[], goalSecond: number, probeIntervalMs?: number): number {
   const totals = { ms: 0, cpuMs: 0, ownProcessCpuMs: 0, datagrams: 0, connections: 0, bytes: 0 }
-  const meter = new GossipMeter(MEMBERS, () => ({ ...totals }))
+  const meter = new GossipMeter(MEMBERS, () => ({ ...totals }), probeIntervalMs)
   for (const datagrams of datagramsPerSecond) {
     totals.ms += 1_000
     totals.datagrams += datagrams
@@ -27,4 +27,8 @@ test('counts until the goal, although the cluster was quiet before', () => {
 
 test('counts the whole run if the goal is never reached', () => {
   assert.equal(countedSeconds([BUSY, IDLE, IDLE, IDLE, IDLE, IDLE], Number.POSITIVE_INFINITY), 6)
+})
+
+test('does not take frequent probes for gossip', () => {
+  assert.equal(countedSeconds([BUSY, 2 * IDLE, 2 * IDLE, 2 * IDLE], 1, 500), 1)
 })

@@ -1,16 +1,20 @@
 /** A cluster of packs. Each method changes it, and measures until all members have the result. */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { addSample, type Timeline } from '../report/wrong-entries.ts'
 import { isOutOfFiles, openFilesLimit } from './capacity.ts'
 import { cut } from './firewall.ts'
 import type { Identity } from './identities.ts'
 import { type CountsByKind, type FalseFailures, MemberLists } from './member-lists.ts'
 import { GossipMeter, type Usage, usageSoFar } from './meter.ts'
-import { type Cutter, type Kind, MachineLimit, type Member, membersOf, type OnLine, Pack } from './pack.ts'
+import { type Kind, MachineLimit, type Member, membersOf, type OnLine, Pack, type PackSetup } from './pack.ts'
 import { busyMsOf, SaturationMeter } from './saturation.ts'
 
 export interface Measurement {
-  /** Until the last member had the result, or until the wait ended if some are `missing`. */
+  /** From the last action until the last member had the result, or until the wait ended if some are `missing`. */
   ms: number
+  /** From the start until the last join, replacement or event of a series began. */
+  lastActionMs: number
+  timeline: Timeline
   /** Wrong entries in the members' lists, or members without the event or without a successor. */
   missing: number
   /** The wrong entries among them, by the kind of the member that has them. */
@@ -24,8 +28,6 @@ export interface Measurement {
 }
 
 export interface Formation extends Measurement {
-  /** When the last join began. */
-  lastJoinMs: number
   failedJoins: number
   /** The members that had begun to join at the first false failure. */
   membersAtFirstFailure: number | undefined
@@ -33,8 +35,9 @@ export interface Formation extends Measurement {
   hasCollapsed: boolean
 }
 
-export interface ClusterSetup {
-  cutter: Cutter
+export interface ClusterSetup extends PackSetup {
+  /** The shortest of all members. It decides how many datagrams an idle cluster sends. */
+  probeIntervalMs: number
   identityOf(number: number): Identity
   /** A measurement ends when its result has stood for this time. By default it ends with the gossip. */
   holdMs?: number | undefined
@@ -47,6 +50,11 @@ export interface Churn {
   intervalMs: number
   /** One old member in so many shuts down without a leave. Only Folkmoot's packs can do that. */
   abruptEvery?: number
+}
+
+export interface Flow {
+  events: number
+  intervalMs: number
 }
 
 interface Goal {
@@ -80,6 +88,10 @@ export class LargeCluster {
   readonly #members: Member[] = []
   /** By the name of the event, and the number of the member. */
   readonly #eventTimes = new Map<string, Map<number, number>>()
+  /** These three are of the current measurement. */
+  #startedAt = 0
+  #timeline: Timeline = []
+  #lastActionAt = 0
 
   constructor(setup: ClusterSetup) {
     this.#setup = setup
@@ -90,7 +102,7 @@ export class LargeCluster {
     const packs = await Promise.all(
       layout.map(([kind, size]) => {
         const members = Array.from({ length: size }, () => this.#newMember(kind))
-        return Pack.start(members, this.#setup.cutter, this.#onLine)
+        return Pack.start(members, this.#setup, this.#onLine)
       }),
     )
     this.packs.push(...packs)
@@ -104,7 +116,7 @@ export class LargeCluster {
   async join(packs: readonly Pack[], seed: Pack, intervalMs: number, limitMs: number): Promise<Formation> {
     const joiners = inTurns(packs)
     const from = Date.now()
-    let [begun, failedJoins, lastJoinMs, isOver] = [0, 0, 0, false]
+    let [begun, failedJoins, isOver] = [0, 0, false]
     let membersAtFirstFailure: number | undefined
     const joinOne = async (pack: Pack, member: Member) => {
       while (!isOver && !(await pack.join(member, seed.members[0]))) {
@@ -119,7 +131,7 @@ export class LargeCluster {
         if (isOver) return
         void joinOne(pack, member)
         begun += 1
-        lastJoinMs = Date.now() - from
+        this.#lastActionAt = Date.now()
       }
     }
     const hasCollapsed = () => {
@@ -134,7 +146,6 @@ export class LargeCluster {
     isOver = true
     return {
       ...measurement,
-      lastJoinMs,
       failedJoins,
       membersAtFirstFailure,
       hasCollapsed: begun < joiners.length,
@@ -187,14 +198,17 @@ export class LargeCluster {
     let isOver = false
     const replace: Replace = async (pack, old, contact, how) => {
       if (isOver) return old
+      this.#lastActionAt = Date.now()
       const successor = this.#newMember(pack.kind)
-      await pack.add(successor)
+      const added = pack.add(successor)
+      this.#recount()
+      await added
       while (!isOver && !(await pack.join(successor, contact))) await sleep(JOIN_RETRY_MS)
       pack.end(old, how)
       if (how === 'leave') this.#lists.leave(old, Date.now())
       else this.#lists.split([old], Date.now())
       remaining -= 1
-      if (remaining === 0) this.#lists.observe(membersOf(this.packs))
+      if (!isOver) this.#recount()
       return successor
     }
     const goal = {
@@ -228,12 +242,26 @@ export class LargeCluster {
     return this.#measure(joinAll, goal, limitMs)
   }
 
-  event(sender: Pack, limitMs: number): Promise<Measurement> {
-    const [name, times] = [`e${this.#eventTimes.size}`, new Map<number, number>()]
+  /** The first members of these packs take turns to send user events. The limit counts from the last one. */
+  events(senders: readonly Pack[], { events, intervalMs }: Flow, limitMs: number): Promise<Measurement> {
     const members = membersOf(this.packs).length
-    this.#eventTimes.set(name, times)
-    const goal = { missing: () => members - times.size, reachedAt: () => Math.max(...times.values()) }
-    return this.#measure(() => sender.userEvent(name), goal, limitMs)
+    const sent: Map<number, number>[] = []
+    const sendAll = async () => {
+      for (let i = 0; i < events; i++) {
+        if (i > 0) await sleep(intervalMs)
+        const name = `e${this.#eventTimes.size}`
+        sent.push(new Map())
+        this.#eventTimes.set(name, sent[i])
+        this.#lastActionAt = Date.now()
+        senders[i % senders.length].userEvent(name)
+      }
+    }
+    const goal: Goal = {
+      missing: () => sent.reduce((missing, times) => missing - times.size, events * members),
+      reachedAt: () => Math.max(...sent.map((times) => Math.max(...times.values()))),
+      pending: () => (goal.missing() > 0 ? `${goal.missing()} deliveries are missing` : undefined),
+    }
+    return this.#measure(() => void sendAll(), goal, (events - 1) * intervalMs + limitMs)
   }
 
   crash(victim: Pack, limitMs: number): Promise<Measurement> {
@@ -241,11 +269,15 @@ export class LargeCluster {
     return this.#measure(() => void victim.kill(), this.#rightLists(), limitMs)
   }
 
-  /** Cuts a pack off, measures until it or the others have detected that, and kills it. */
+  /**
+   * Cuts a pack off, measures until it or the others have detected that, and kills it. If nothing
+   * can cut the network, it freezes the pack, which is as silent to the others.
+   */
   async isolate(pack: Pack, observers: 'itself' | 'others', limitMs: number): Promise<Measurement> {
     this.#remove(pack)
     const goal = this.#rightLists(observers === 'itself' ? [pack] : this.packs)
-    const measurement = await this.#measure(() => cut([pack], this.packs), goal, limitMs)
+    const cutOff = () => (this.#setup.cutter === 'none' ? pack.freeze() : this.#cut([pack], this.packs))
+    const measurement = await this.#measure(cutOff, goal, limitMs)
     await pack.kill()
     return measurement
   }
@@ -303,15 +335,24 @@ export class LargeCluster {
     isHopeless = () => false,
   ): Promise<Measurement> {
     const from = Date.now()
-    const { holdMs, onProgress } = this.#setup
+    const { holdMs, onProgress, probeIntervalMs } = this.#setup
     const saturation = new SaturationMeter(performance.now(), this.#busyMs())
-    const meter = new GossipMeter(membersOf(this.packs).length, () => usageSoFar(this.packs, this.singles))
+    const meter = new GossipMeter(
+      membersOf(this.packs).length,
+      () => usageSoFar(this.packs, this.singles),
+      probeIntervalMs,
+    )
+    this.#startedAt = from
+    this.#lastActionAt = from
+    this.#timeline = []
+    this.#sampleLists()
     change()
     let [wrongAt, reportedAt] = [from, from]
     let hasGossipEnded: boolean
     do {
       await sleep(SAMPLE_INTERVAL_MS)
       saturation.sample(performance.now(), this.#busyMs())
+      this.#sampleLists()
       if (goal.missing() > 0) wrongAt = Date.now()
       const isQuiet = meter.sample(goal.missing() === 0)
       hasGossipEnded = holdMs === undefined ? isQuiet : Date.now() - wrongAt >= holdMs
@@ -321,9 +362,11 @@ export class LargeCluster {
       }
     } while (!isHopeless() && Date.now() - from < limitMs && (goal.missing() > 0 || !hasGossipEnded))
     const missing = goal.missing()
-    const ms = Math.max(0, (missing === 0 ? goal.reachedAt() : Date.now()) - from)
+    const ms = Math.max(0, (missing === 0 ? goal.reachedAt() : Date.now()) - this.#lastActionAt)
     return {
       ms,
+      lastActionMs: this.#lastActionAt - from,
+      timeline: this.#timeline,
       missing,
       missingAt: goal.missingAt?.() ?? {},
       hasGossipEnded,
@@ -331,6 +374,18 @@ export class LargeCluster {
       saturatedMs: saturation.saturatedMs,
       falseFailures: this.#lists.takeFalseFailures(),
     }
+  }
+
+  #sampleLists(): void {
+    const { wrongEntries, correctedAt } = this.#lists
+    const ms = (wrongEntries === 0 ? correctedAt : Date.now()) - this.#startedAt
+    addSample(this.#timeline, Math.max(ms, this.#timeline.at(-1)?.ms ?? 0), wrongEntries)
+  }
+
+  /** After a member has started or ended. */
+  #recount(): void {
+    this.#lists.observe(membersOf(this.packs))
+    this.#sampleLists()
   }
 
   #rightLists(observers: readonly Pack[] = this.packs): Goal {

@@ -1,5 +1,6 @@
 /** The traffic, CPU time and memory of a large cluster, read from the kernel. */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { LAN } from '../../../src/options/defaults.ts'
 import { type Traffic, trafficSoFar } from '../processes/own-network.ts'
 import { cpuOf, memoryOf } from '../processes/process-cost.ts'
 import { type Kind, membersOf, type Pack } from './pack.ts'
@@ -24,7 +25,7 @@ export interface IdleCost {
 }
 
 /** A ping and an ack, with a margin. */
-const IDLE_DATAGRAMS_PER_SECOND = 2.2
+const DATAGRAMS_PER_PROBE = 2.2
 /** In a small cluster, that margin is less than one indirect probe. */
 const STRAY_DATAGRAMS_PER_SECOND = 10
 /** Gossip has ended when the cluster has sent no more than an idle one for this time. */
@@ -41,9 +42,10 @@ export class GossipMeter {
   /** The first reading since the goal was reached. */
   #atGoal: Usage | undefined
 
-  constructor(members: number, read: () => Usage) {
+  constructor(members: number, read: () => Usage, probeIntervalMs = LAN.probeInterval) {
     this.#read = read
-    this.#idleDatagramsPerMs = (members * IDLE_DATAGRAMS_PER_SECOND + STRAY_DATAGRAMS_PER_SECOND) / 1_000
+    this.#idleDatagramsPerMs =
+      (members * DATAGRAMS_PER_PROBE) / probeIntervalMs + STRAY_DATAGRAMS_PER_SECOND / 1_000
     this.#start = this.#read()
     this.#readings = [this.#start]
   }

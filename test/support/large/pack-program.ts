@@ -1,13 +1,14 @@
 /** Several Folkmoot members in one process. `pack.ts` describes the arguments, the input and the output. */
 
 import { createInterface } from 'node:readline'
-import type { Cluster } from 'folkmoot'
+import type { Cluster, ClusterOptions } from 'folkmoot'
 import { PackedCluster } from '../measured/packed.ts'
 
 const FLUSH_INTERVAL_MS = 50
 const PAYLOAD = 'x'.repeat(32)
 
 const addresses = process.argv.slice(2)
+const options: ClusterOptions = JSON.parse(process.env.PACK_OPTIONS ?? '{}')
 const network =
   process.env.PACK_IS_CUTTABLE === 'true'
     ? new (await import('./cuttable-network.ts')).CuttableNetwork()
@@ -27,14 +28,15 @@ function flush(): void {
 
 async function start(name: string, ip: string, tags: string): Promise<void> {
   // A transport that is an object runs on the main thread.
-  const threads = addresses.length === 1 && network === undefined ? 'per-actor' : 'none'
+  const threads = addresses.length === 1 && network === undefined ? options.threads : 'none'
   const member = await PackedCluster.create({
+    ...options,
     trustedNetwork: true,
     nodeName: name,
     bind: `${ip}:7946`,
     threads,
     transport: network?.transport(ip),
-    tags: JSON.parse(tags),
+    tags: { ...JSON.parse(tags), ...options.tags },
   })
   for (const [type, kind] of [
     ['member-join', 'alive'],

@@ -8,12 +8,14 @@
  *              event NAME EVENT TIME        alive|failed|left NAME OTHER TIME
  *
  * Folkmoot's program also takes `stop NAME`, and with a cuttable network `cut - IP,...` and `heal`.
+ * It reads its options from the variable PACK_OPTIONS, and Serf's its key from GOSSIP_KEY.
  * The output is batched, so each line has the time of the wall clock in milliseconds.
  */
 import { type ChildProcessByStdio, spawn } from 'node:child_process'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import type { Readable, Writable } from 'node:stream'
+import type { ClusterOptions } from '../../../src/options/options.ts'
 import { goProgram } from '../measured/serf-library-process.ts'
 import { kill, killAtExit } from '../processes/child-process.ts'
 import { releasedLibrary } from '../released.ts'
@@ -31,6 +33,12 @@ export interface Member extends Identity {
 
 /** What can partition a cluster: the kernel's firewall, which needs root, or the members' transport. */
 export type Cutter = 'firewall' | 'transport' | 'none'
+
+export interface PackSetup {
+  cutter: Cutter
+  /** Serf's members get only the first key, which is in base64. */
+  options: ClusterOptions
+}
 
 /** The machine has refused or ended a process, which says nothing about the system in it. */
 export class MachineLimit extends Error {}
@@ -56,7 +64,7 @@ export class Pack {
   private constructor(
     members: readonly Member[],
     [program, ...args]: string[],
-    cutter: Cutter,
+    { cutter, options }: PackSetup,
     onLine: OnLine,
   ) {
     const [{ kind }] = members
@@ -69,6 +77,8 @@ export class Pack {
       env: {
         ...process.env,
         PACK_IS_CUTTABLE: String(cutter === 'transport'),
+        PACK_OPTIONS: JSON.stringify(options),
+        GOSSIP_KEY: String(options.encryptionKeys?.[0] ?? ''),
         ...(kind === 'previous' && { FOLKMOOT_LIBRARY: releasedLibrary() }),
       },
       stdio: ['pipe', 'pipe', 'inherit'],
@@ -101,12 +111,12 @@ export class Pack {
   }
 
   /** All members must be of one kind. */
-  static async start(members: readonly Member[], cutter: Cutter, onLine: OnLine): Promise<Pack> {
+  static async start(members: readonly Member[], setup: PackSetup, onLine: OnLine): Promise<Pack> {
     const command =
       members[0].kind === 'Serf'
         ? [await goProgram('pack/main.go')]
         : [process.execPath, join(import.meta.dirname, 'pack-program.js')]
-    const pack = new Pack(members, command, cutter, onLine)
+    const pack = new Pack(members, command, setup, onLine)
     await pack.#ready
     return pack
   }
@@ -141,6 +151,11 @@ export class Pack {
   /** Its first member sends a user event. */
   userEvent(name: string): void {
     this.#child.stdin.write(`event ${this.members[0].name} ${name}\n`)
+  }
+
+  /** The process answers nothing from now on, and closes no connection. */
+  freeze(): void {
+    this.#child.kill('SIGSTOP')
   }
 
   kill(): Promise<void> {

@@ -2,7 +2,10 @@
  * One large cluster, from its first join through the chosen scenarios, in a process and network
  * namespace of its own: `node trial.js own|shared ORDER` prints the result.
  */
+import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { LAN } from '../../../src/options/defaults.ts'
+import { type ClusterOptions, validateOptions } from '../../../src/options/options.ts'
 import { messageOf } from '../../../src/util/error-text.ts'
 import { hasSerfLibrary } from '../measured/serf-library-process.ts'
 import { hasOwnNetwork, runInOwnNetwork, trafficSoFar } from '../processes/own-network.ts'
@@ -11,7 +14,7 @@ import type { Context } from '../report/report.ts'
 import { packSizes, SINGLE_PROCESSES } from './capacity.ts'
 import { hasFirewall } from './firewall.ts'
 import { podIdentity, shortIdentity } from './identities.ts'
-import { type Churn, type Formation, LargeCluster, type Measurement } from './large-cluster.ts'
+import { type Churn, type Flow, type Formation, LargeCluster, type Measurement } from './large-cluster.ts'
 import { type IdleCost, measureIdle } from './meter.ts'
 import { type Kind, MachineLimit, type Pack } from './pack.ts'
 import { MIN_SETTLE_MS, waitForRest } from './rest.ts'
@@ -32,6 +35,7 @@ export const LIMITS_MS = {
   burst: 40_000,
   idle: 0,
   event: 6_000,
+  flow: 30_000,
   crash: 30_000,
   newcomer: 10_000,
   deploy: 60_000,
@@ -55,6 +59,10 @@ export interface TrialOrder {
   /** The tries of `event`, and up to `SINGLE_PROCESSES` tries of `crash` and `newcomer`. */
   repeats: number
   idleMs: number
+  /** Replaces the wait for rest before `idle`. */
+  settleMs?: number | undefined
+  /** Of Folkmoot's members. All members get one random key, unless `encryptionKeys` is empty. */
+  options?: ClusterOptions
   /** Undefined: the partition heals as soon as all members have detected it. */
   partitionMs: number | undefined
   /** Replaces `DEPLOY`. */
@@ -83,6 +91,8 @@ interface Failure {
 }
 
 export const DEPLOY: Churn = { replacements: 10, intervalMs: 1_000 }
+export const FLOW: Flow = { events: 50, intervalMs: 100 }
+const KEY_BYTES = 32
 const REPAIR_LIMIT_MS = 20_000
 /** Folkmoot would take closer crashes for a mass failure. */
 const CRASH_INTERVAL_MS = 6_000
@@ -122,8 +132,9 @@ export function expectedSeconds(orders: readonly TrialOrder[]): number {
     const seconds: Record<Scenario, number> = {
       join: 0,
       burst: 0,
-      idle: (order.idleMs + (isFullIdle(order.idleMs) ? MIN_SETTLE_MS : 0)) / 1_000,
+      idle: (order.idleMs + (order.settleMs ?? (isFullIdle(order.idleMs) ? MIN_SETTLE_MS : 0))) / 1_000,
       event: 3 * repeats,
+      flow: (FLOW.events * FLOW.intervalMs) / 1_000 + 4,
       crash: singles * (system === 'Serf' ? 14 : 6),
       newcomer: 4 * singles,
       deploy: ((order.churn ?? DEPLOY).replacements * DEPLOY.intervalMs) / 1_000 + 10,
@@ -195,13 +206,18 @@ async function play(cluster: LargeCluster, order: TrialOrder, isOwnNetwork: bool
 
   await atRest('idle', async () => {
     const read = isOwnNetwork ? trafficSoFar : undefined
-    if (isFullIdle(order.idleMs) && !(await waitForRest(order.members, read))) return
+    if (order.settleMs !== undefined) await sleep(order.settleMs)
+    else if (isFullIdle(order.idleMs) && !(await waitForRest(order.members, read))) return
     trial.idle = await measureIdle(cluster.packs, order.idleMs)
   })
   for (let i = 0; i < repeats; i++)
     await atRest('event', async () =>
-      record('event', await cluster.event(packs[i % packs.length], limit('event'))),
+      record(
+        'event',
+        await cluster.events([packs[i % packs.length]], { events: 1, intervalMs: 0 }, limit('event')),
+      ),
     )
+  await atRest('flow', async () => record('flow', await cluster.events(packs, FLOW, limit('flow'))))
   let nextCrashAt = 0
   for (const victim of singles.slice(0, repeats))
     await atRest('crash', async () => {
@@ -255,7 +271,10 @@ if (script === import.meta.filename) {
   const order: TrialOrder = JSON.parse(orderJson)
   const identityOf = order.scenarios.includes('replace') ? podIdentity : shortIdentity
   const firewall = loopback === 'own' && canUseFirewall === 'true' ? 'firewall' : 'none'
+  const options = { encryptionKeys: [randomBytes(KEY_BYTES).toString('base64')], ...order.options }
   const cluster = new LargeCluster({
+    options,
+    probeIntervalMs: Math.min(LAN.probeInterval, validateOptions(options, 'member').probeInterval),
     identityOf,
     cutter: order.holdMs === undefined ? firewall : 'transport',
     holdMs: order.holdMs,

@@ -109,6 +109,8 @@ export interface Context {
   joinsPerSecond?: number | undefined
   partitionMs?: number | undefined
   limitMs?: number | undefined
+  /** Only for a test of the user's size. */
+  configurations?: readonly Configuration[] | undefined
   /** Whether the last release is measured too. */
   withRelease?: boolean
   /** Whether the first system of a comparison is also entered as the last. */
