@@ -8,6 +8,7 @@ import { addressOf, LOAD_TOLERANT } from '../../support/local.ts'
 import { tolerantMember } from '../../support/members.ts'
 import { PREVIOUS_RELEASE, releasedLibrary, withoutReleased } from '../../support/released.ts'
 import { CounterService, expectCount, type Instance, KEYS, untilListed } from './counters-service.ts'
+import { PATIENT } from './instance.ts'
 
 test(`holds and moves objects with a Cluster of ${PREVIOUS_RELEASE}, and the other way round`, {
   skip: withoutReleased,
@@ -29,6 +30,28 @@ test(`holds and moves objects with a Cluster of ${PREVIOUS_RELEASE}, and the oth
   assert.equal((await old.drain()).how, 'done')
   assert.deepEqual(await addToAll(counters), new Set([3]))
   assert.equal((await current.drain()).how, 'done')
+})
+
+test(`exchanges results with Dates with a member of ${PREVIOUS_RELEASE}, in both directions`, {
+  skip: withoutReleased,
+}, async (t) => {
+  const library: { Cluster: typeof Cluster } = await import(releasedLibrary())
+  const addOn: { objects: typeof objects } = await import(new URL('objects.js', releasedLibrary()).href)
+  const common = { bind: '127.0.0.1:0', threads: 'none', leavePropagateDelay: 10 } as const
+  const old = await library.Cluster.create({ ...LOAD_TOLERANT, ...common, nodeName: 'old' })
+  t.after(() => old.shutdown())
+  const current = await tolerantMember(t, { ...common, nodeName: 'current', seeds: [addressOf(old)] })
+  const methods = { echo: (_: object, value: unknown) => value }
+  const ofOld = addOn.objects(old, 'of-old', { initial: {}, methods })
+  const ofCurrent = objects(current, 'of-current', { initial: {}, methods })
+  const callers = [
+    objects<typeof ofOld>(current, 'of-old'),
+    addOn.objects<typeof ofCurrent>(old, 'of-current'),
+  ]
+  const at = new Date(-1)
+  for (const kind of [...callers, ofCurrent])
+    for (const value of [at, [{ at, name: '민지' }], [at, '\x7f5'], new Map([[1, at]]), 'text ', undefined])
+      assert.deepEqual(await kind.get('방', PATIENT).echo(value), value)
 })
 
 test(`upgrades from ${PREVIOUS_RELEASE} and back under traffic, and loses no call and no state`, {
