@@ -1,8 +1,9 @@
 /** The tests of the storage once more, on the newest PostgreSQL. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { WITHOUT_NEWEST } from './newest-server.ts'
+import { selectServer } from './conda-server.ts'
 
+const WITHOUT_NEWEST = selectServer('postgres')
 const MIN_VERSION = 180_000
 
 test('the newest PostgreSQL is the server of these tests', { skip: WITHOUT_NEWEST }, async (t) => {
@@ -16,6 +17,7 @@ test('the newest PostgreSQL is the server of these tests', { skip: WITHOUT_NEWES
 if (!WITHOUT_NEWEST)
   await Promise.all([
     import('./schemas.long.test.ts'),
+    import('./storage-compression.test.ts'),
     import('./storage-contract.test.ts'),
     import('./storage-edits.test.ts'),
     import('./storage-failovers.long.test.ts'),
