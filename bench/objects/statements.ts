@@ -66,6 +66,11 @@ export async function change(pool: pg.Pool, how: Change, key: string): Promise<v
   }
 }
 
+/** It checks no version, so the program must be the only writer. */
+export async function write(pool: pg.Pool, key: string, state: object): Promise<void> {
+  await pool.query({ name: 'set', text: STATEMENTS.set, values: [key, JSON.stringify(state)] })
+}
+
 export async function read(pool: pg.Pool, key: string): Promise<number> {
   const { rows } = await pool.query({ name: 'get', text: STATEMENTS.get, values: [key] })
   return rows[0].state.count

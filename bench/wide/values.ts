@@ -36,6 +36,7 @@ function datedItems(size: number) {
 
 export function payloadOf({ format, size }: Row): Value {
   if (format === 'dates') return datedItems(size)
+  if (format === 'date-texts') return JSON.parse(JSON.stringify(datedItems(size)))
   if (format === 'map') return new Map(datedItems(size).map((item) => [item.sku, item]))
   if (format === 'bytes') return randomBytes(size).fill(0, 0, 1)
   if (format === 'letter') return randomBytes(size).fill('P', 0, 1)
@@ -54,6 +55,12 @@ export function payloadOf({ format, size }: Row): Value {
   })
   // Parsed, so that its strings are flat, as those of a database row are.
   return JSON.parse(JSON.stringify({ order: 123_456, state: 'paid', items }))
+}
+
+/** Removes the first item of a JSON payload, and adds a new one. */
+export function shift(payload: unknown): void {
+  const items: object[] = Object(payload).items
+  items.push(structuredClone(items.shift() ?? {}))
 }
 
 export const isBinary = ({ format }: Row): boolean => format === 'bytes' || format === 'letter'

@@ -6,18 +6,27 @@ import {
   delayedJobs,
   poolOf,
   read,
+  write,
 } from '../../objects/statements.ts'
-import { payloadOf } from '../values.ts'
-import { KEYS, keyOf, WatchedKeys } from './plumbing.ts'
+import { payloadOf, shift } from '../values.ts'
+import { keyOf, keysOf, WatchedKeys } from './plumbing.ts'
 import type { Open } from './system.ts'
 
 export const open: Open = async ({ database = '' }) => ({
   async caller(row) {
     const pool = poolOf(database)
     await pool.query(`${CREATE_STATES}; TRUNCATE states`)
-    const state = JSON.stringify({ count: 0, value: payloadOf(row) })
-    await pool.query('INSERT INTO states SELECT unnest($1::text[]), 0, 0, $2', [KEYS, state])
-    // It keeps no state open, so each change reads the row.
+    const state = { count: 0, value: payloadOf(row) }
+    await pool.query('INSERT INTO states SELECT unnest($1::text[]), 0, 0, $2', [
+      keysOf(row),
+      JSON.stringify(state),
+    ])
+    if (row.via === 'shift')
+      return () => {
+        shift(state.value)
+        return write(pool, keyOf(0), state)
+      }
+    // It keeps no other state open, so each change reads the row.
     if (row.via === 'method' || row.via === 'open') return (_, i) => change(pool, 'with a version', keyOf(i))
     if (row.via === 'read') return (_, i) => read(pool, keyOf(i))
     const watched = new WatchedKeys()
