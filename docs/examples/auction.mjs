@@ -31,6 +31,7 @@ const MAX_TEXT_LENGTH = 60
 const MAX_BODY_BYTES = 1_000
 const MAX_ID_BYTES = 100
 const HEARTBEAT_INTERVAL_MS = 3_000
+const VIEWPORT = '<meta name="viewport" content="width=device-width">'
 const ROUTE = /^\/auctions\/(?<encodedId>[^/]+)(?<action>\/bids|\/events)?$/
 
 const { NAME, HOST, PORT, CLUSTER_PORT, SEEDS, DATABASE_URL } = process.env
@@ -155,7 +156,7 @@ function send(response, status, body) {
 function sendPage(response, id) {
   response.setHeader('content-type', 'text/html; charset=utf-8')
   if (id === null || isValidId(id.normalize())) response.end(page)
-  else response.writeHead(404).end('This link names no auction.')
+  else response.writeHead(404).end(`${VIEWPORT}This link names no auction.`)
 }
 
 /**

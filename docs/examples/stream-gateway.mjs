@@ -9,8 +9,8 @@ import { Cluster, handleSignals, RequestFailed } from 'folkmoot'
 const JOB_TIMEOUT_MS = 100_000
 /** Leaves a job 20 s for its answer. With a lower value, users learn of an overload sooner. */
 const MAX_WAIT_MS = 80_000
-/** Proxies close a silent response: nginx does so after 60 s. */
-const HEARTBEAT_INTERVAL_MS = 15_000
+/** The page gives up on a silent response, and so do proxies. */
+const HEARTBEAT_INTERVAL_MS = 3_000
 /** Room for the 8,000 characters that the page allows, in any language. */
 const MAX_PROMPT_BYTES = 32_000
 const EVENT_HEADERS = {

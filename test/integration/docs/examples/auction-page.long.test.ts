@@ -111,6 +111,40 @@ test('the page of the auction', { skip: skip || withoutBrowser || withoutNginx }
     assert.equal(await page.locator('#problem').textContent(), '')
   })
 
+  await t.test('shows a pending bid as pending, also above an accepted one', async () => {
+    await visit('pending')
+    await buttonOf(page).click()
+    await shows(page, '#standing', 'Your bid is the highest.')
+    const resume = await instance.pause()
+    try {
+      await fill(page, '민수', 50)
+      await buttonOf(page).click()
+      assert.equal(await page.locator('#standing').textContent(), 'Sending your bid…')
+      await takePicture(page, 'pending')
+    } finally {
+      resume()
+    }
+    await shows(page, '#highest', '50')
+    await shows(page, '#standing', 'Your bid is the highest.')
+  })
+
+  await t.test('keeps its bidder at a reload, but not in a copy of the tab', async () => {
+    await page.reload()
+    await shows(page, '#bids', 'You')
+    const [copy] = await Promise.all([page.waitForEvent('popup'), page.evaluate('void open(location.href)')])
+    await shows(copy, '#highest', '50')
+    assert.equal(await copy.locator('#bids li').first().textContent(), '민수50')
+    assert.equal(await copy.locator('#standing').textContent(), '')
+    await copy.close()
+  })
+
+  await t.test('tells a bidder whose bid is no longer listed that it was outbid', async () => {
+    for (let amount = 51; amount <= 70; amount++) await outbid('pending', amount)
+    await page.reload()
+    await shows(page, '#highest', '70')
+    assert.equal(await page.locator('#standing').textContent(), 'You have been outbid.')
+  })
+
   await t.test('bids in the auction of its link, and opens none for an invalid link', async () => {
     await start('first')
     for (const [query, id] of [
@@ -127,6 +161,7 @@ test('the page of the auction', { skip: skip || withoutBrowser || withoutNginx }
     }
     assert.deepEqual(await amountsOf('first'), [])
     for (const id of ['', '..', 'a/b']) assert.equal((await page.goto(`${url}/?id=${id}`))?.status(), 404, id)
+    assert.equal(await page.locator('meta[name=viewport]').count(), 1)
   })
 
   await t.test('reports no failure for a bid whose response was lost', async () => {
@@ -184,4 +219,44 @@ test('the page of the auction', { skip: skip || withoutBrowser || withoutNginx }
     await shows(other, '#result:visible', 'Sold to another bidder named 민수.')
     await takePicture(other, 'sold')
   })
+})
+
+test('an auction in memory is unavailable while its holder is paused', {
+  skip: skip || withoutBrowser,
+}, async (t) => {
+  const [serving, holder] = await startInstances(t, 'auction', { count: 2, hasBystanders: false })
+  const ids = Array.from({ length: 24 }, (_, i) => `lamp-${i}`)
+  const urlOf = (id: string) => `${serving.url}/auctions/${id}`
+  const start = (id: string) => http('POST', urlOf(id), JSON.stringify({ item: '청자', seconds: 3_600 }))
+  for (const id of ids) await start(id)
+  // Only a pause shows which auctions an instance holds.
+  let resume = await holder.pause()
+  const isSilent = (id: string) =>
+    fetch(urlOf(id), { signal: AbortSignal.timeout(2_000) }).then(
+      () => false,
+      () => true,
+    )
+  const silent = await Promise.all(ids.map(isSilent)).finally(resume)
+  const id = ids[silent.indexOf(true)]
+  const page = await open(t, `${serving.url}/?id=${id}`, PHONE)
+  await fill(page, '민수', 7)
+  await buttonOf(page).click()
+  await shows(page, '#standing', 'Your bid is the highest.')
+  await fill(page, '민수', 8)
+
+  resume = await holder.pause()
+  try {
+    await page.locator('#setup:visible, #problem:not(:empty)').waitFor()
+    assert.match(String(await page.locator('#problem').textContent()), /^This auction is unavailable/)
+    assert.equal(await page.locator('#connection').textContent(), 'Unavailable')
+    assert.equal(await page.locator('#highest:visible').textContent(), '7')
+    assert.ok(await buttonOf(page).isDisabled())
+    await takePicture(page, 'unavailable')
+  } finally {
+    resume()
+  }
+  await shows(page, '#connection', 'Live')
+  await buttonOf(page).click()
+  await shows(page, '#highest', '8')
+  assert.equal(await page.locator('#problem').textContent(), '')
 })

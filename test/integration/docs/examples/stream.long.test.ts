@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import type { Page } from 'playwright-core'
 import { eventually } from '../../../support/eventually.ts'
 import { open, withoutBrowser } from '../../dashboard/browser.ts'
-import { http, type Instance, repeatDuring, skip, startInstances } from './instances.ts'
+import { assertQuiet, http, type Instance, repeatDuring, skip, startInstances } from './instances.ts'
 
 const [GATEWAY, WORKER] = ['stream-gateway', 'stream-worker']
 /** More than the workers have places, so that some jobs are waiting at each restart. */
@@ -52,7 +52,8 @@ test('fails no job in a rolling restart of gateways and workers', { skip }, asyn
   const finished = () => output().match(/(?<=has finished ")job-\d+/g) ?? []
   await eventually("the workers' logs", () => finished().length >= prompts.length)
   assert.deepEqual(finished().sort(), prompts.sort())
-  assert.doesNotMatch(output(), /has stopped|Warning/)
+  assert.doesNotMatch(output(), /has stopped/)
+  assertQuiet(instances)
   t.diagnostic(`${prompts.length} jobs`)
 })
 
@@ -102,6 +103,14 @@ test('streams to a browser', { skip: skip || withoutBrowser }, async (t) => {
     assert.doesNotMatch(body, /^event:failed/m)
   })
 
+  await t.test('starts one job at a double tap', async () => {
+    const before = await page.locator('article').count()
+    await page.locator('form button:enabled').waitFor()
+    await page.evaluate(`for (const _ of [1, 2]) document.querySelector('form button').click()`)
+    assert.equal(await page.locator('article').count(), before + 1)
+    await shows(page, 'Finished')
+  })
+
   // From here on, an answer keeps its worker busy.
   env.WORD_MS = '600000'
   await worker.stop()
@@ -117,6 +126,13 @@ test('streams to a browser', { skip: skip || withoutBrowser }, async (t) => {
     await page.getByRole('button', { name: 'Stop' }).click()
     await shows(page, 'Stopped')
     await logs('has stopped "three')
+  })
+
+  await t.test('gives up on a frozen gateway', async () => {
+    await ask(page, 'frozen', 'is writing')
+    const resume = await gateway.pause()
+    await shows(page, 'Incomplete: the gateway does not respond').finally(resume)
+    await logs('has stopped "frozen')
   })
 
   await t.test("reports a worker's crash, and the next job waits for a new worker", async () => {
