@@ -4,6 +4,7 @@
  *
  * A browser also sends a cookie to the other ports of its host, and to the paths below its own. A sign-out
  * could not reach the dashboards there, so each `site`, the host and path of a dashboard, has its own cookie.
+ * The signature covers the site, so the value is of no use under the cookie name of another one.
  */
 import { createHash, createHmac, randomUUID } from 'node:crypto'
 import { BoundedSet } from '../util/bounded-map.ts'
@@ -30,7 +31,7 @@ export class Sessions {
   /** Returns the header `Set-Cookie` of a new session. */
   begin(site: string, now: number): string {
     const content = `${randomUUID()}.${now + 1_000 * SESSION_SECONDS}`
-    return this.#cookie(site, `${content}.${this.#sign(content)}`, SESSION_SECONDS)
+    return this.#cookie(site, `${content}.${this.#sign(site, content)}`, SESSION_SECONDS)
   }
 
   /** Returns the header `Set-Cookie` that removes the cookie. */
@@ -45,7 +46,8 @@ export class Sessions {
     for (const cookie of header.split(/; */).filter((one) => one.startsWith(prefix))) {
       const [id, end, signature = ''] = cookie.slice(prefix.length).split('.')
       const session = { id, expiresAt: Number(end) }
-      if (isSameSecret(signature, this.#sign(`${id}.${end}`)) && this.isOpen(session, now)) return session
+      if (isSameSecret(signature, this.#sign(site, `${id}.${end}`)) && this.isOpen(session, now))
+        return session
     }
     return undefined
   }
@@ -54,8 +56,8 @@ export class Sessions {
     return now < expiresAt && !this.#ended.has(id)
   }
 
-  #sign(content: string): string {
-    return createHmac('sha256', this.#token).update(`folkmoot session ${content}`).digest('base64url')
+  #sign(site: string, content: string): string {
+    return createHmac('sha256', this.#token).update(`folkmoot session ${content} ${site}`).digest('base64url')
   }
 
   /** Scripts of the page cannot read it. */

@@ -58,8 +58,8 @@ export class DashboardServer {
   }
 
   /** From now on, another member responds at the same address. */
-  replace(cluster: Cluster): void {
-    this.#handler = dashboard(cluster, { open: true })
+  replace(cluster: Cluster, options: DashboardOptions = { open: true }): void {
+    this.#handler = dashboard(cluster, options)
     this.#server.closeAllConnections()
   }
 

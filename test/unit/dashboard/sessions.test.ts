@@ -46,3 +46,11 @@ test('opens only the site of its sign-in', () => {
   for (const other of ['ops.test:7381/', 'ops.test:7380/cluster/'])
     assert.equal(sessions.find(other, cookieOf(sessions), 2_000), undefined, other)
 })
+
+test('refuses the value of a session under the cookie name of another site', () => {
+  const sessions = new Sessions('secret')
+  const other = 'ops.test:7381/'
+  const [name] = sessions.begin(other, 1_000).split('=')
+  const [, value] = cookieOf(sessions).split('=')
+  assert.equal(sessions.find(other, `${name}=${value}`, 2_000), undefined)
+})
