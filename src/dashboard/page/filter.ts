@@ -4,6 +4,7 @@
  * the Unicode form are ignored.
  */
 import { DRAIN_TAG, STALL_TAG, STARTING_TAG } from '../../options/reserved-tags.ts'
+import { printable } from '../../util/printable.ts'
 import { CONDITIONS } from '../page-state.ts'
 import type { MemberRecord } from '../records.ts'
 
@@ -19,22 +20,44 @@ export interface Term {
 /** The texts of a member as `folded()` returns them. */
 export interface Searchable {
   readonly nameAndAddress: string
-  /** Each as `role=db`. */
+  /** Each as the page shows it: `role=db`. */
   readonly tags: readonly string[]
 }
 
-/** Spaces separate the terms, except between double quotes. */
-export function parseFilter(filter: string): Term[] {
-  const words = folded(filter).match(/(?:[^\s"]|"[^"]*"?)+/g) ?? []
-  return words
-    .map((word) => ({ text: word.replace(/^-|"/g, ''), isExcluded: word.startsWith('-') }))
-    .filter(({ text }) => text !== '')
+/** Spaces separate the terms, except between double quotes. A whole tag of a member is one term without them. */
+export function parseFilter(filter: string, members: readonly Searchable[]): Term[] {
+  const whole = folded(filter)
+  const pasted = new Set(members.flatMap(({ tags }) => tags.filter((tag) => whole.includes(tag))))
+  const longestFirst = [...pasted].sort((a, b) => b.length - a.length)
+  const terms: Term[] = []
+  for (let rest = whole.trimStart(); rest !== ''; ) {
+    const { length, ...term } = leadingTag(rest, longestFirst) ?? leadingWord(rest)
+    if (term.text !== '') terms.push(term)
+    rest = rest.slice(length).trimStart()
+  }
+  return terms
+}
+
+/** `length`: the characters that it takes in the filter. */
+type ParsedTerm = Term & { readonly length: number }
+
+function leadingTag(filter: string, tags: readonly string[]): ParsedTerm | undefined {
+  for (const sign of ['', '-']) {
+    const text = tags.find((tag) => `${filter} `.startsWith(`${sign}${tag} `))
+    if (text !== undefined) return { text, isExcluded: sign === '-', length: sign.length + text.length }
+  }
+  return undefined
+}
+
+function leadingWord(filter: string): ParsedTerm {
+  const [word] = filter.match(/^(?:[^\s"]|"[^"]*"?)+/) ?? [filter]
+  return { text: word.replace(/^-|"/g, ''), isExcluded: word.startsWith('-'), length: word.length }
 }
 
 export function searchableOf({ name, address, port, tags }: MemberRecord): Searchable {
   return {
     nameAndAddress: folded(`${name}\n${address}:${port}`),
-    tags: Object.entries(tags).map(([tag, value]) => folded(`${tag}=${value}`)),
+    tags: Object.entries(tags).map(([tag, value]) => folded(printable(`${tag}=${value}`))),
   }
 }
 

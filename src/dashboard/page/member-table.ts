@@ -13,7 +13,8 @@ export interface Row {
   readonly searchable: Searchable
 }
 
-export type Column = 'condition' | 'name' | 'rtt' | 'change'
+export const SORTED_COLUMNS = ['condition', 'name', 'rtt', 'change'] as const
+export type Column = (typeof SORTED_COLUMNS)[number]
 
 export interface Selection {
   readonly filter: string
@@ -65,8 +66,12 @@ export class PageMemberTable {
   }
 
   select({ filter, condition, sortedBy, isReversed }: Selection): Row[] {
-    const terms = parseFilter(filter)
-    const rows = [...this.#rows.values()].filter(
+    const all = [...this.#rows.values()]
+    const terms = parseFilter(
+      filter,
+      all.map(({ searchable }) => searchable),
+    )
+    const rows = all.filter(
       (row) =>
         (condition === undefined || row.condition === condition) &&
         matchesAll(terms, row.searchable, row.condition),

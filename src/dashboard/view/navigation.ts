@@ -1,14 +1,16 @@
 /** What the user has chosen to see. The URL holds it, so that it survives reloads and can be shared. */
 import { batch, effect, signal } from '@preact/signals'
-import type { Column } from '../page/member-table.ts'
+import { type Column, SORTED_COLUMNS } from '../page/member-table.ts'
 import { CONDITIONS, type Condition } from '../page-state.ts'
 
 export type View = 'members' | 'map' | 'events'
 
+const DEFAULT_COLUMN = 'condition'
+
 export const view = signal<View>('members')
 export const filter = signal('')
 export const condition = signal<Condition | undefined>(undefined)
-export const sortedBy = signal<Column>('condition')
+export const sortedBy = signal<Column>(DEFAULT_COLUMN)
 export const isReversed = signal(false)
 /** The member whose details are open. */
 export const selected = signal<string | undefined>(undefined)
@@ -79,6 +81,8 @@ function readAddress(): void {
   batch(() => {
     filter.value = fields.get('filter') ?? ''
     condition.value = CONDITIONS.find((one) => one === fields.get('status'))
+    sortedBy.value = SORTED_COLUMNS.find((one) => one === fields.get('sort')) ?? DEFAULT_COLUMN
+    isReversed.value = fields.get('order') === 'reversed'
     selected.value = fields.get('member') ?? undefined
   })
 }
@@ -87,6 +91,8 @@ function writeAddress(): void {
   const fields = new URLSearchParams()
   if (filter.value !== '') fields.set('filter', filter.value)
   if (condition.value !== undefined) fields.set('status', condition.value)
+  if (sortedBy.value !== DEFAULT_COLUMN) fields.set('sort', sortedBy.value)
+  if (isReversed.value) fields.set('order', 'reversed')
   if (selected.value !== undefined) fields.set('member', selected.value)
   const hash = fields.size === 0 ? '' : `#${fields}`
   if (isGoingBack || hash === location.hash) return

@@ -219,6 +219,43 @@ describe('the page', { skip: withoutBrowser }, () => {
     await seen(page, 'worker-1', 'failed')
   })
 
+  test('finds a member by each of its tags, as the details show them', async (t) => {
+    const tags = { team: '결제 팀', screen: '27" wide', note: 'two\nlines' }
+    const sim = new SimulatedCluster('web-1', { 'web-1': { tags: { team: '결제' } }, 'pay-1': { tags } })
+    const page = await open(t, `${(await serve(t, sim.cluster)).url}#member=pay-1`)
+    await page.locator('.details .tags li').first().waitFor()
+    const shown = await page.locator('.details .tags li').allInnerTexts()
+    assert.equal(shown.length, 3)
+    for (const tag of shown) {
+      await page.getByRole('searchbox').fill('')
+      await rowOf(page, 'web-1').waitFor()
+      await page.getByRole('searchbox').fill(tag)
+      await rowOf(page, 'web-1').waitFor({ state: 'detached' })
+      assert.equal(await rowOf(page, 'pay-1').count(), 1, tag)
+    }
+  })
+
+  test('keeps the order of the list in its URL', async (t) => {
+    const { page } = await openIncident(t, DESKTOP)
+    for (const order of ['ascending', 'descending']) {
+      await page.getByRole('button', { name: /^Round trip/ }).click()
+      const header = `[aria-sort=${order}]`
+      await page.locator(header, { hasText: 'Round trip' }).waitFor()
+      const other = await open(t, page.url())
+      await seen(other, 'db-1', 'alive')
+      assert.deepEqual(await other.locator(header).allTextContents(), ['Round trip'])
+    }
+  })
+
+  test('shows the history of a member on a small laptop, above the tables', async (t) => {
+    const { page } = await openIncident(t, { width: 1_366, height: 650 })
+    await rowOf(page, 'worker-1').click()
+    const entry = await boxOf(page.locator('.details .log li').first())
+    const details = await boxOf(page.locator('.details'))
+    await takePictures(page, 'laptop-details')
+    assert.ok(entry.y + entry.height <= details.y + details.height, `the details have ${details.height} px`)
+  })
+
   test('shows the last change and all counts at every width', async (t) => {
     const { server, page } = await openIncident(t, DESKTOP)
     for (const width of [1_360, 1_190, 1_150, 970, 900, 760, 700]) {
