@@ -1,4 +1,5 @@
 /** The load of the serving process in words, from the last readings of its counters. */
+import type { AdvisedTrouble } from './page/advice.ts'
 import { rttText } from './page/durations.ts'
 import { bytesText } from './page/link-text.ts'
 import type { MessagingRecord } from './records.ts'
@@ -12,7 +13,7 @@ export interface LoadFigure {
   readonly label: string
   readonly value: string
   readonly note: string
-  readonly isAlarming: boolean
+  readonly trouble: AdvisedTrouble | null
 }
 
 export class LoadWindow {
@@ -48,25 +49,25 @@ function loadFigures(before: MessagingRecord, after: MessagingRecord): LoadFigur
       label: 'Accepted requests',
       value: rateText(after.requests - before.requests),
       note: dropped > 0 ? `${rateText(dropped)} responses dropped` : '',
-      isAlarming: dropped > 0,
+      trouble: dropped > 0 ? 'Responses are dropped' : null,
     },
     {
       label: 'Refused',
       value: rateText(refused),
       note: refusals.map(({ reason }) => reason).join(', '),
-      isAlarming: refused > 0,
+      trouble: refused > 0 ? 'Requests are refused' : null,
     },
     {
       label: 'Wait for a handler',
       value: starts > 0 ? rttText((after.handlerWait.sumMs - before.handlerWait.sumMs) / starts) : '–',
       note: starts > 0 ? 'mean' : '',
-      isAlarming: false,
+      trouble: null,
     },
     {
       label: 'Memory budget',
       value: `${bytesText(usedBytes)} of ${bytesText(limitBytes)}`,
       note: percent > 0 ? `(fullest queue: ${percent}%)` : '',
-      isAlarming: utilization > MAX_UTILIZATION,
+      trouble: utilization > MAX_UTILIZATION ? 'A queue is almost full' : null,
     },
   ]
 }

@@ -129,7 +129,7 @@ export interface KindRecord {
   readonly failedWrites: number
   /** Alarms that are late, or keep failing. */
   readonly overdueAlarms: number
-  /** What is wrong with the kind in this process, in one sentence; null if nothing is. */
+  /** What is wrong with the kind in this process, what that means for calls, and what to do; null if nothing is. */
   readonly trouble: string | null
 }
 

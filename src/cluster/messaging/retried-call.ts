@@ -45,6 +45,9 @@ export abstract class RetriedCall implements Keeper {
   /** The call has failed, or a further attempt has ended it. This can be called twice. */
   protected onEnded(): void {}
 
+  /** The error with which the whole call fails. */
+  protected onGivenUp(_error: RequestFailed): void {}
+
   get isRetrying(): boolean {
     return this.#retries !== undefined
   }
@@ -116,7 +119,9 @@ export abstract class RetriedCall implements Keeper {
 
   #fail(error: unknown): never {
     this.#endRetries()
-    if (this.#isFailure(error)) this.context.sender.countFailure(error.reason)
+    if (!this.#isFailure(error)) throw error
+    this.context.sender.countFailure(error.reason)
+    this.onGivenUp(error)
     throw error
   }
 

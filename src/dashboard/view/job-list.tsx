@@ -1,4 +1,5 @@
 /** The job topics of the serving process, and why their jobs wait or fail. It shows nothing if there are none. */
+import { adviceText } from '../page/advice.ts'
 import { durationText } from '../page/durations.ts'
 import type { JobRecord } from '../records.ts'
 import { Piece } from './freshness.tsx'
@@ -52,6 +53,7 @@ function TopicRows({ topic, queue, places, findings }: JobRecord) {
         <tr key={`${cause} ${i}`} data-level={level}>
           <td colSpan={5}>
             <strong>{cause}:</strong> <Name text={text} limit={MAX_FINDING_CHARS} />
+            {(cause === 'failing worker' || cause === 'failing jobs') && <p>{adviceText(cause)}</p>}
           </td>
         </tr>
       ))}

@@ -1,4 +1,5 @@
 /** A row with the load of the serving process over the last seconds. */
+import { adviceText } from '../page/advice.ts'
 import { Piece } from './freshness.tsx'
 import { load } from './store.ts'
 
@@ -8,8 +9,8 @@ export function Load() {
   return (
     <Piece id="load" subject="load" label="Messaging" class="load">
       <dl>
-        {figures.map(({ label, value, note, isAlarming }) => (
-          <div key={label} data-alarming={isAlarming}>
+        {figures.map(({ label, value, note, trouble }) => (
+          <div key={label} data-alarming={trouble !== null}>
             <dt>{label}</dt>
             <dd>
               <strong>{value}</strong> <span class="faint">{note}</span>
@@ -17,6 +18,13 @@ export function Load() {
           </div>
         ))}
       </dl>
+      {figures
+        .flatMap(({ trouble }) => trouble ?? [])
+        .map((trouble) => (
+          <p key={trouble} class="problem">
+            {trouble}. {adviceText(trouble)}
+          </p>
+        ))}
     </Piece>
   )
 }

@@ -1,4 +1,5 @@
 /** The presences of the serving process. It shows nothing if there are none. */
+import { adviceText } from '../page/advice.ts'
 import { Piece } from './freshness.tsx'
 import { presences } from './store.ts'
 import { MemberLink, Name } from './texts.tsx'
@@ -34,6 +35,15 @@ export function PresenceList() {
             </tr>
           ))}
         </tbody>
+        {troubledFirst[0].unreachable.length > 0 && (
+          <tfoot>
+            <tr>
+              <td class="problem" colSpan={3}>
+                Unreachable members: {adviceText('Unreachable members')}
+              </td>
+            </tr>
+          </tfoot>
+        )}
       </table>
       {all.length > MAX_SHOWN.presences && <p class="empty">and {all.length - MAX_SHOWN.presences} more</p>}
     </Piece>

@@ -18,7 +18,7 @@ export const troubles = computed(() =>
     ['jobs', countText(jobs.value, ({ findings }) => findings.length > 0, 'job topic')],
     ['objects', countText(kinds.value, ({ trouble }) => trouble !== null, 'object kind')],
     ['presences', countText(presences.value, ({ unreachable }) => unreachable.length > 0, 'presence')],
-    ['load', load.value?.some(({ isAlarming }) => isAlarming) ? 'overload' : ''],
+    ['load', load.value?.some(({ trouble }) => trouble !== null) ? 'overload' : ''],
   ].filter(([, text]) => text !== ''),
 )
 

@@ -7,6 +7,7 @@ import pg from 'pg'
 import { diagnose } from '../../../src/agent/commands/doctor.ts'
 import { INTERNALS } from '../../../src/cluster/internals.ts'
 import { ClusterWatch } from '../../../src/dashboard/cluster-watch.ts'
+import { describeTrouble } from '../../../src/objects/troubles.ts'
 import { deferred } from '../../../src/util/deferred.ts'
 import { eventually } from '../../support/eventually.ts'
 import { tolerantMember } from '../../support/members.ts'
@@ -15,7 +16,7 @@ import { open, withoutBrowser } from './browser.ts'
 import { HEALTHY_KIND, simulateIncident } from './incident.ts'
 import { serve } from './served.ts'
 
-const NO_HOLDER = 'No process holds this kind, so its calls fail'
+const NO_HOLDER = describeTrouble({ trouble: 'noHolder' })
 
 test('shows each kind with its counts, and without keys', async (t) => {
   const cluster = await tolerantMember(t, { nodeName: 'one' })
@@ -85,8 +86,8 @@ test('puts the kinds in trouble first, with the reason and the process', {
   sim.kinds.clear()
   const troubles = new Map([
     [24, { failedWrites: 3, trouble: 'the storage fails: <b>디스크</b> is full' }],
-    [25, { overdueAlarms: 2 }],
-    [26, { unsaved: 1 }],
+    [25, { overdueAlarms: 2, trouble: 'Alarms are overdue' }],
+    [26, { unsaved: 1, trouble: 'Objects cannot be saved' }],
   ])
   for (let i = 0; i < 27; i++)
     sim.kinds.set(`kind-${i + 10}`, { summary: () => ({ ...HEALTHY_KIND, ...troubles.get(i) }) })
@@ -97,8 +98,8 @@ test('puts the kinds in trouble first, with the reason and the process', {
   assert.deepEqual(names.slice(0, 4), ['kind-34', 'kind-35', 'kind-36', 'kind-10'])
   assert.deepEqual(await table.locator('.problem').allTextContents(), [
     'the storage fails: <b>디스크</b> is full',
-    '2 alarm(s) are late or keep failing',
-    '1 object(s) cannot be saved. The log of this process has the error',
+    'Alarms are overdue',
+    'Objects cannot be saved',
   ])
   const alarming = await table.locator('[data-alarming=true]').all()
   const cells = alarming.map(
@@ -139,7 +140,9 @@ test('names only the storage while PostgreSQL is down, on the page and in doctor
   const jobs = page.getByRole('region', { name: 'Jobs' })
   await jobs.getByText('1 of 1 place').waitFor({ timeout: 120_000 })
   assert.deepEqual(await jobs.getByRole('rowheader').allTextContents(), ['render'])
-  assert.deepEqual(await page.locator('#objects .problem').allTextContents(), ['The storage is unavailable'])
+  assert.deepEqual(await page.locator('#objects .problem').allTextContents(), [
+    describeTrouble({ trouble: 'outage' }),
+  ])
   await page.locator('#objects [data-label=Waiting]', { hasText: /^25$/ }).waitFor()
   const findings = (await diagnose(cluster, Date.now)).map(({ about, text }) => `${about}: ${text}`)
   const aboutCarts = findings.filter((text) => text.includes('carts')).join('\n')

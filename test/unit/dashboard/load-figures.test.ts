@@ -18,7 +18,7 @@ function lines(after: MessagingRecord): string[] {
   window.add(BEFORE, true)
   return window
     .add(after, true)
-    .map(({ label, value, note, isAlarming }) => `${isAlarming ? '! ' : ''}${label}: ${value} ${note}`.trim())
+    .map(({ label, value, note, trouble }) => `${trouble ? '! ' : ''}${label}: ${value} ${note}`.trim())
 }
 
 test('shows what has happened between two readings', () => {
