@@ -126,7 +126,7 @@ test('simulate finds that a shorter suspicion detects a lost host sooner', (t) =
 test('simulate finds no real difference between two runs of one configuration', (t) => {
   const { file } = simulate(t, '--scenario lost-host')
   const { differences } = simulate(t, '--scenario lost-host --seed 2 --compare', file)
-  assert.deepEqual(Object.values(differences), ['not real', 'not real', 'not real'])
+  assert.deepEqual(Object.values(differences), ['within the noise', 'within the noise', 'within the noise'])
 })
 
 test('the jobs of the workflow run each file once', () => {

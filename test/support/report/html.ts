@@ -35,6 +35,10 @@ export function page(report: Report, { title, introduction }: Heading): string {
   const { folkmoot, machine, node, serf, day, results, skipped, comparisons = [] } = report
   const versions = [`Folkmoot ${folkmoot}`, `Node.js ${node}`, serf].filter(Boolean).join(', ')
   const summary = summaryTable(report)
+  // The comparison of configurations has the figures of their summary.
+  const isRepeated =
+    comparisons.some(({ rows }) => rows.length > 0) &&
+    results.every((result) => result.summary === undefined || result.configurations !== undefined)
   const links = results.map((result) => `<a href="#${escaped(result.name)}">${escaped(result.title)}</a>`)
   return `<!doctype html>
 <html lang="en">
@@ -49,7 +53,7 @@ export function page(report: Report, { title, introduction }: Heading): string {
 ${skipped.map((line) => `<p><strong>Skipped</strong> ${prose(line)}.</p>`).join('\n')}
 <nav>${links.join('\n')}</nav>
 ${comparisons.map(tableOf).join('\n')}
-${summary.rows.length > 0 ? tableOf(summary) : escaped(summary.note)}
+${summary.rows.length > 0 && !isRepeated ? tableOf(summary) : escaped(summary.note)}
 ${results.map(sectionOf).join('\n')}
 </html>
 `

@@ -21,8 +21,12 @@ function differenceOf(a: Cell, b: Cell): Cell {
 for (const [what, after, difference] of [
   ['a range below the other', spreadOf([50, 60, 70, 80, 89]), 'real: lower'],
   ['a range above the other', spreadOf([121, 130, 140, 150, 160]), 'real: higher'],
-  ['a lower median with one try in the other range', spreadOf([50, 50, 50, 50, 90]), 'not real'],
-  ['a higher median with one try in the other range', spreadOf([120, 200, 200, 200, 200]), 'not real'],
+  ['a lower median with one try in the other range', spreadOf([50, 50, 50, 50, 90]), 'within the noise'],
+  [
+    'a higher median with one try in the other range',
+    spreadOf([120, 200, 200, 200, 200]),
+    'within the noise',
+  ],
   ['four tries', spreadOf([50, 50, 50, 50]), 'too few tries'],
   ['a single figure', 50, 'too few tries'],
   ['a try that reached its limit', '50, >120', 'a try has no result'],
@@ -31,7 +35,7 @@ for (const [what, after, difference] of [
   test(`says "${difference}" for ${what}`, () => assert.equal(differenceOf(BEFORE, after), difference))
 
 test('does not call a steady change of less than a tenth real', () => {
-  assert.equal(differenceOf(spreadOf(Array(5).fill(100)), spreadOf(Array(5).fill(109))), 'not real')
+  assert.equal(differenceOf(spreadOf(Array(5).fill(100)), spreadOf(Array(5).fill(109))), 'within the noise')
 })
 
 test('calls false failures in every try real, where there were none', () => {

@@ -119,6 +119,14 @@ test('shows the machine, methods, tables, ranges and plots on one page', () => {
   assert.doesNotMatch(html, /src=|<link|<script|href="[^#]/)
 })
 
+test('shows a comparison of configurations in place of their summary', () => {
+  const run = report(5)
+  const comparisons = [{ title: 'Compared', rows: [{ ratio: 1 }], note: '' }]
+  assert.match(page({ ...run, comparisons }, HEADING), /<h3>Compared<.*<h3>Summary</s)
+  run.results[0].configurations = ['Folkmoot']
+  assert.doesNotMatch(page({ ...run, comparisons }, HEADING), /<h3>Summary</)
+})
+
 test('names the version, the commit and what was skipped', () => {
   const html = page(report(5), HEADING)
   assert.match(html, /Folkmoot 1\.2\.3 \(commit 0123abcd\)/)
