@@ -1,38 +1,13 @@
-/** `48d11888/objects.sql` is a dump of the table that 3.0.0 has written. Never edit it. */
+/** `48d11888/objects.sql` and `7dbdd487/objects.sql` are dumps of the tables of 3.0.0 and 3.1.0. Never edit them. */
 import assert from 'node:assert/strict'
-import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import type { Cluster } from 'folkmoot'
 import { objects } from 'folkmoot/objects'
-import { postgres } from 'folkmoot/postgres'
-import pg from 'pg'
-import { checkout } from '../../support/checkout.ts'
 import { eventually } from '../../support/eventually.ts'
-import { tolerantMember } from '../../support/members.ts'
-import { PostgresServer, sql, WITHOUT_POSTGRES } from '../../support/servers/postgres-server.ts'
+import { sql, WITHOUT_POSTGRES } from '../../support/servers/postgres-server.ts'
+import { inNewMember, PATIENT, restoreDump, type Storage } from './object-dump.ts'
+import { ACCOUNTS, type Account, EUROS, ODD_TEXTS, redeem, WALLET_STEPS } from './outlined-states.ts'
 import { AUCTIONS, KEPT, STATES } from './typed-states.ts'
-
-const DUMP = join(checkout, 'test/integration/stored-data/48d11888/objects.sql')
-const PATIENT = { timeout: 60_000 }
-
-type Storage = ReturnType<typeof postgres>['storage']
-
-/** Runs `work` in a new member, which knows the states only from the table. */
-async function inNewMember(
-  t: TestContext,
-  url: string,
-  work: (cluster: Cluster, storage: Storage) => Promise<void>,
-): Promise<void> {
-  const cluster = await tolerantMember(t, { threads: 'none' })
-  const pool = new pg.Pool({ connectionString: url })
-  try {
-    await work(cluster, postgres(pool).storage)
-  } finally {
-    await cluster.shutdown()
-    await pool.end()
-  }
-}
 
 function statesIn(cluster: Cluster, storage: Storage) {
   const initial: Record<string, unknown> = { visits: 0 }
@@ -52,11 +27,7 @@ function statesIn(cluster: Cluster, storage: Storage) {
   })
 }
 
-test('the table of objects that 3.0.0 has written', { skip: WITHOUT_POSTGRES }, async (t) => {
-  const url = (await PostgresServer.start(t)).url()
-  // The lines with a backslash are commands of psql.
-  await sql(url, readFileSync(DUMP, 'utf8').replace(/^\\.*/gm, ''))
-
+async function testTypes(t: TestContext, url: string, expected: Record<string, object>): Promise<void> {
   await t.test(
     'has states that open with their types, also after this release has written them',
     async (t) => {
@@ -64,7 +35,7 @@ test('the table of objects that 3.0.0 has written', { skip: WITHOUT_POSTGRES }, 
         await inNewMember(t, url, async (cluster, storage) => {
           const states = statesIn(cluster, storage)
           assert.deepEqual(await states.get('shared', PATIENT).countIdentities(), [1, 1])
-          for (const [key, state] of Object.entries(STATES))
+          for (const [key, state] of Object.entries(expected))
             assert.deepEqual(await states.get(key, PATIENT).visit(), { ...state, visits })
         })
     },
@@ -87,6 +58,11 @@ test('the table of objects that 3.0.0 has written', { skip: WITHOUT_POSTGRES }, 
       assert.equal(new Set(Object(opened.get('list'))).size, 1)
     }),
   )
+}
+
+test('the table of objects that 3.0.0 has written', { skip: WITHOUT_POSTGRES }, async (t) => {
+  const url = await restoreDump(t, '48d11888')
+  await testTypes(t, url, STATES)
 
   await t.test('has an overdue alarm that runs without a call, and a later one that waits', async (t) => {
     const alarms = () =>
@@ -110,5 +86,70 @@ test('the table of objects that 3.0.0 has written', { skip: WITHOUT_POSTGRES }, 
       assert.deepEqual(await auctions.get('future', PATIENT).read(), AUCTIONS.future)
     })
     assert.deepEqual(await alarms(), [{ key: 'future', alarm_at: AUCTIONS.future.endsAt }])
+  })
+})
+
+test('the table of objects that 3.1.0 has written', { skip: WITHOUT_POSTGRES }, async (t) => {
+  const url = await restoreDump(t, '7dbdd487')
+  await testTypes(t, url, { ...STATES, ...ODD_TEXTS })
+  const methods = {
+    visit(state: Record<string, unknown>) {
+      state.visits = Number(state.visits ?? 0) + 1
+      return state
+    },
+  }
+
+  await t.test(
+    'has plain and compressed outlines, which tell a deleted property from a new one',
+    async (t) => {
+      for (const visits of [1, 2])
+        await inNewMember(t, url, async (cluster, storage) => {
+          for (const [name, former] of Object.entries(ACCOUNTS)) {
+            const initial: Account = { ...former, perks: { ...former.perks, points: 10 } }
+            const expected = { ...structuredClone(initial), visits }
+            redeem(expected)
+            const accounts = objects(cluster, name, { storage, initial, methods })
+            assert.deepEqual(await accounts.get('민수', PATIENT).visit(), expected)
+          }
+        })
+    },
+  )
+
+  await t.test('has states with only a count of migrations, which pass each further one once', async (t) => {
+    const migrations = [
+      { id: 'cents', ...WALLET_STEPS[0] },
+      { id: 'bonus', ...WALLET_STEPS[1] },
+    ] as const
+    const { euros, ...rest } = EUROS
+    for (const visits of [1, 2])
+      await inNewMember(t, url, async (cluster, storage) => {
+        const common = { storage, migrations, methods }
+        const withInitial = (name: string, more: object) =>
+          objects(cluster, name, { ...common, initial: { ...more, cents: 0 } })
+        const kept = objects<Record<string, unknown>, unknown, typeof methods>(cluster, 'kept-wallets', {
+          ...common,
+          open: ({ state }) => Object(state),
+          keep: (wallet) => wallet,
+        })
+        for (const [wallets, more] of [
+          [withInitial('wallets', {}), {}],
+          [withInitial('wide-wallets', ACCOUNTS.wide), ACCOUNTS.wide],
+          [kept, {}],
+        ] as const)
+          for (const key of ['passed 0', 'passed 1', 'passed 2']) {
+            const wallet = Object(await wallets.get(key, PATIENT).visit())
+            assert.deepEqual(wallet, { ...more, ...rest, cents: 100 * euros + 1, visits })
+            assert.equal(wallet.entries.get('첫째'), wallet.openedAt)
+          }
+      })
+  })
+
+  await t.test('has an alarm, which a write of a release without alarms keeps', async (t) => {
+    await inNewMember(t, url, async (cluster, storage) => {
+      const auctions = objects(cluster, 'auctions', { storage, initial: { top: 0 }, methods })
+      assert.deepEqual(await auctions.get('future', PATIENT).visit(), { ...AUCTIONS.future, visits: 1 })
+    })
+    const alarms = await sql(url, "SELECT alarm_at FROM folkmoot_objects WHERE kind = 'auctions'")
+    assert.deepEqual(alarms, [{ alarm_at: AUCTIONS.future.endsAt }])
   })
 })
