@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { MainThreadWatchdog } from '../../../src/detector/main-thread-watchdog.ts'
+import { heartbeatInterval, MainThreadWatchdog } from '../../../src/detector/main-thread-watchdog.ts'
 import { STALL_TAG } from '../../../src/options/reserved-tags.ts'
 import type { SimulatedNode } from '../../../src/simulator/node/node.ts'
 import { MESSAGE } from '../../../src/wire/message-types.ts'
@@ -37,6 +37,16 @@ test('finds a stall, and its end after half a second of heartbeats', () => {
   // The main thread is blocked from 1,000 to 6,000.
   const beats = (now: number) => Math.floor((now < 1_000 ? now : now < 6_000 ? 1_000 : now - 5_000) / 50)
   assert.deepEqual(watching(watch, beats, 10_000), ['stalled at 3000', 'recovered at 6600'])
+})
+
+test('a threshold below half a second also shortens the recovery', () => {
+  const watch = new MainThreadWatchdog({ after: 100 }, 'beside')
+  const beats = (now: number) => (now < 1_000 ? now : now < 2_000 ? 1_000 : now - 999)
+  assert.deepEqual(watching(watch, beats, 3_000), ['stalled at 1100', 'recovered at 2100'])
+})
+
+test('samples five times within the threshold, but at intervals of 10 ms to a second', () => {
+  assert.deepEqual([20, AFTER, 60_000].map(heartbeatInterval), [10, 400, 1_000])
 })
 
 test('finds no stall when the count of heartbeats wraps', () => {

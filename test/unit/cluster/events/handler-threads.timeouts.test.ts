@@ -8,6 +8,7 @@ const NOW = 1_000
 for (const [leftMs, expectedMs] of [
   [5_000, 30_000],
   [120_000, 120_000],
+  [2 ** 31, 86_400_000],
   [Number.POSITIVE_INFINITY, 30_000],
 ])
   test(`a request with ${leftMs} ms left gets ${expectedMs} ms in its thread`, async () => {

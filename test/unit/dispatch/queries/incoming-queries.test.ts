@@ -142,6 +142,13 @@ test('responds once, in time and within the limit', () => {
   assert.deepEqual(lone.sent(), [])
 })
 
+test('a response must fit into a packet, also if its own limit is higher', () => {
+  const lone = new LoneDispatch({ queryResponseSizeLimit: 9_000, udpBufferSize: 1_400 })
+  lone.receive({})
+  assert.equal(respond(lone, 'x'.repeat(1_400)), 'ERR_PACKET_TOO_LARGE')
+  assert.equal(respond(lone, 'x'.repeat(1_300)), 'sent')
+})
+
 test('separates queries with the same Lamport time', () => {
   const lone = new LoneDispatch()
   lone.receive({ id: 1 }, { id: 2 }, { id: 3 })

@@ -370,6 +370,22 @@ test('has pings carry its own newest number for good, and those of others for 10
   assert.equal(listed(250).length, 12)
 })
 
+for (const [probeInterval, recentMs] of [
+  [500, 10_000],
+  [3_000, 30_000],
+])
+  test(`has pings carry the numbers of others for ${recentMs} ms, with probes every ${probeInterval} ms`, () => {
+    const member = new EventMember({ options: { probeInterval, probeTimeout: 200 } })
+    const isListedAfter = (milliseconds: number) => {
+      member.advance(milliseconds)
+      const mail = member.toDetector.findLast(({ type }) => type === 'newest-events')
+      return mail?.type === 'newest-events' && mail.bytes.length > 0
+    }
+    member.receive(numbered('a', 1))
+    assert.equal(isListedAfter(recentMs - 1_000), true)
+    assert.equal(isListedAfter(3_000), false)
+  })
+
 test('has pings carry the end of the sequence that it continues, also after own events', () => {
   const sequences = [{ source: 'self', processNumber: 7, next: 5, lamportTime: 4 }]
   const position = { first: 1, next: 5, sequences }

@@ -13,8 +13,8 @@ const SUSPICION_MS = 4_000
 const REFUTATION = alive({ incarnation: 6, name: 'peer', port: PEER_PORT })
 
 /** A cluster of three, 1 ms before the final check of `peer`. */
-function beforeFinalCheck(): LoneGossip {
-  const lone = new LoneGossip()
+function beforeFinalCheck(probeTimeout?: number): LoneGossip {
+  const lone = new LoneGossip({ probeTimeout })
   lone.receive(
     alive({ incarnation: 5, name: 'peer', port: PEER_PORT }),
     alive({ incarnation: 1, name: 'third', address: [127, 0, 0, 3], port: THIRD_PORT }),
@@ -43,6 +43,16 @@ test('checks a suspect once and notifies it four times before it is declared dea
   assert.ok(hasFailed(lone), '10 ms later')
   assert.deepEqual(lone.dialled, [], 'no push/pull with a member that does not answer')
 })
+
+for (const [probeTimeout, count] of [
+  [200, 4],
+  [900, 3],
+])
+  test(`notifies a suspect ${count} times with a probeTimeout of ${probeTimeout} ms`, () => {
+    const lone = beforeFinalCheck(probeTimeout)
+    lone.advance(1_981)
+    assert.equal(lone.sentTo(PEER_PORT).length, count)
+  })
 
 test('does not repeat a final check that is refused', () => {
   const lone = beforeFinalCheck()

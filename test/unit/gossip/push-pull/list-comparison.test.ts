@@ -45,6 +45,12 @@ for (const [what, differences, pauseMs, ports] of [
   test(`starts ${ports.length} push/pulls for ${what}`, () =>
     assert.deepEqual(dialledAfter(atRest(), differences, pauseMs), ports))
 
+test('lets its list settle for longer in a large cluster', () => {
+  const lone = atRest(400)
+  assert.deepEqual(dialledAfter(lone, [7, 8, 9, 10]), [])
+  assert.deepEqual(dialledAfter(lone, [11]), [2])
+})
+
 test('ignores the digests of a stranger', () =>
   assert.deepEqual(dialledAfter(atRest(), [7, 7, 7], 500, 99), []))
 

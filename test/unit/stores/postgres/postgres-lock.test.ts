@@ -237,3 +237,10 @@ describe('fence()', () => {
     assert.equal(query.mock.callCount(), 1)
   })
 })
+
+test('a statement may take a third of the ttl, and at most 10 s', async () => {
+  const timeouts: number[] = []
+  const table = { renew: async ({ timeout }: { timeout: number }) => timeouts.push(timeout) }
+  for (const ttl of [3_000, 60_000]) await new PostgresLock(Object(table), 'job', ttl).renew('one')
+  assert.deepEqual(timeouts, [1_000, 10_000])
+})
