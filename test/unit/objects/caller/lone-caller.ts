@@ -5,6 +5,7 @@ import { type RemoteError, RequestFailed, type RequestFailure } from '../../../.
 import type { Keeper } from '../../../../src/links/sending/request.ts'
 import type { SendOptions } from '../../../../src/links/sending/sender.ts'
 import type { Subscriber } from '../../../../src/links/types.ts'
+import { CallFailures } from '../../../../src/objects/caller/call-failures.ts'
 import { Caller } from '../../../../src/objects/caller/caller.ts'
 import { Stubs } from '../../../../src/objects/caller/stubs.ts'
 import { Watches } from '../../../../src/objects/caller/watches.ts'
@@ -65,7 +66,13 @@ export class LoneCaller {
       Object.assign(this, { [INTERNALS]: internals, member: () => this, retries: new Set() }),
     )
     const [topics, reports] = [topicsOf('kind'), Object({ count() {} })]
-    this.caller = new Caller(cluster, topics, cluster, reports)
+    this.caller = new Caller(
+      cluster,
+      topics,
+      cluster,
+      reports,
+      new CallFailures(objectHooks.clock, undefined),
+    )
     this.stubs = new Stubs('kind', this.caller, topics)
     this.watches = new Watches({ cluster, name: 'kind', topics, caller: this.caller, reports })
   }
