@@ -33,12 +33,14 @@ export interface DueKey {
 }
 
 /**
- * Stores the states of objects, as `postgres(pool).storage` does.
+ * Stores the states of objects, as `postgres(pool).storage` does. The guarantees of objects hold only if a storage
+ * compares the version and writes the row in one atomic step, and returns each state exactly as it was written. A text
+ * can contain the character U+001E.
  *
- * The keys of one call differ, and its results have their order. A call need not be atomic, and must end
- * within seconds. An Error among the results means that nothing was written for that key. It refuses the key,
- * unless its `code` is `ERR_STORE_UNAVAILABLE`, which has it repeated. A rejection means that the storage is
- * unavailable, and that the outcome of a write is unknown, unless the error's `mayHaveRun` is false.
+ * The keys of one call differ, and its results have their order. A call need not be atomic, and must end within
+ * seconds. An Error among the results means that nothing was written for that key. It refuses the key, unless its
+ * `code` is `ERR_STORE_UNAVAILABLE`, which has it repeated. A rejection means that the storage is unavailable, and that
+ * the outcome of a write is unknown, unless the error's `mayHaveRun` is false.
  */
 export interface ObjectStorage {
   /** Reads the latest rows, and so never from a replica. A key without a row has the result undefined. */

@@ -21,9 +21,24 @@ export type {
 } from './types.ts'
 
 /**
- * Waits for the join, and resolves when the entries of the other processes have arrived. It gives up on
- * a member after 5 s without progress, and `unreachable` then names it. Rejects with InvalidArgument, and
- * like `waitForJoin()`.
+ * Waits for the join, and resolves when the entries of the other processes have arrived. It does not wait for members
+ * that have not opened that name. It gives up on a member after 5 s without progress, and `unreachable` then names it.
+ * Rejects with InvalidArgument, and like `waitForJoin()`.
+ *
+ * A process can open each name once, and need not close it before `drain()` or `shutdown()`. A name has up to 200 ASCII
+ * letters, digits or any of `_.:/-`. The topics that begin with `folkmoot.presence/` are reserved.
+ *
+ * The option `schema` takes a synchronous Standard Schema, such as one of zod. With it, `add()` and `update()` throw
+ * for a value that does not match, and such an entry of another process is hidden and reported by the event `invalid`.
+ *
+ * A process reads its own changes at once, and emits `change` during the call that makes one. In every listener,
+ * `get()` already returns the updated entries. A new entry sorts after every entry that its process had already seen,
+ * and different entries can change out of order. Together, `since` and `process` identify an entry across updates. A
+ * broken link causes `messages-lost` and `resync` on the cluster.
+ *
+ * A process keeps up to 256 MiB of JSON for the entries of one other process. Further entries are hidden, and counted
+ * in `folkmoot.presence.dropped`. It serves up to 1,024 readers, and further ones list its member as `unreachable`. A
+ * presence uses the global timers, so it runs in the simulator, and stands still under a test runner's fake timers.
  *
  * @example
  * const online = await presence<{ user: string }>(cluster, 'online')

@@ -31,8 +31,23 @@ const MAX_TIMEOUT_MS = 2 ** 31 - 1
 const endpoints = new WeakMap<Cluster, Map<string, TopicEndpoint>>()
 
 /**
- * Waits for the join, and resolves when the running servers know this one. Clients that connect
- * afterwards miss no broadcast. Rejects with InvalidArgument, and like `waitForJoin()`.
+ * Waits for the join, and resolves when the running servers know this one. Clients that connect afterwards miss no
+ * broadcast. Rejects with InvalidArgument, and like `waitForJoin()`. With Socket.IO before 4.6, the adapter throws
+ * InvalidArgument.
+ *
+ * `serverSideEmit()`, acknowledgements and `socket.data` carry every JSON value, binary data and dates. The limit on
+ * the values in MessagePack applies, except to a broadcast that has neither binary data nor acknowledgements. A
+ * `serverSideEmit()` that is too large, too deep or circular is logged, or fails if it has an acknowledgement. If a
+ * response has one of these problems, its request fails. The result of `fetchSockets()` has no size limit, but lists a
+ * socket that exceeds these limits with an empty `data` or `handshake.auth`.
+ *
+ * Requests that you make after `io.close()` still reach the other servers until the member has left, and fail
+ * afterwards. A broadcast with acknowledgements times out if a server crashes after it has sent the event to its
+ * clients. Whenever messages of a member may have been lost, the adapter of each namespace emits `messages-lost` with
+ * its name in `source`, also if they are fetched afterwards.
+ *
+ * Listeners of `serverSideEmit()` run in the async context of `Cluster.create()`, and an acknowledgement callback in
+ * that of its call. Besides its `topic`, the adapter uses the topics that start with that name and a slash.
  */
 export async function createAdapter(cluster: Cluster, options: AdapterOptions = {}): Promise<AdapterFactory> {
   const { topic, tags, requestsTimeout, emitOnly } = validateOptions(cluster, options)

@@ -13,7 +13,7 @@ import { type TestContext, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { eventually } from '../../support/eventually.ts'
 import { programFolder } from '../../support/local.ts'
-import { blockWith } from './pages.ts'
+import { blockWith, programOf } from './pages.ts'
 
 const folder = programFolder()
 const MEMBER = `import { Cluster } from 'folkmoot'
@@ -43,7 +43,7 @@ async function requestAfterUntil(t: TestContext, code: string, path: string): Pr
 
 for (const [name, code] of Object.entries({
   'the guide to the shutdown': `${MEMBER}\n${blockWith('docs/guide/graceful-shutdown.md', 'isEndless')}\nserver.${LISTEN}`,
-  'the recipe': blockWith('docs/guide/recipes.md', '// events.mjs'),
+  'the recipe': programOf('events.mjs'),
 }))
   test(`${name} breaks off a late event stream, so that the browser reconnects`, async (t) => {
     const warnings: string[] = []

@@ -10,15 +10,13 @@ import { eventually } from '../../support/eventually.ts'
 import { addressOf } from '../../support/local.ts'
 import { kill, killAtExit } from '../../support/processes/child-process.ts'
 import { startBystanders } from '../docs/examples/bystanders.ts'
-import { blocksOf, root } from '../docs/pages.ts'
+import { programOf, root } from '../docs/pages.ts'
 import { Deployment } from './local-servers.ts'
 
 test('serves gateways on two paths, and leaves and exits on SIGTERM', {
   skip: process.platform === 'win32',
 }, async (t) => {
-  const { code } =
-    blocksOf(join('docs', 'guide', 'socket-io.md')).find(({ info }) => info === 'ts recipe') ?? assert.fail()
-  const program = ts.transpile(code, {
+  const program = ts.transpile(programOf('gateways.mts'), {
     target: ts.ScriptTarget.ES2022,
     module: ts.ModuleKind.ES2022,
     experimentalDecorators: true,
