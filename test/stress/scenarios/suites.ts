@@ -102,7 +102,7 @@ export const SUITES: readonly Scenario[] = [
     playFiles('a rule finds each planted bug', 'planted-bugs', 'planted-bugs-continued'),
   ),
   suite(
-    'short-runs',
+    'soaks',
     15,
     'Each soak test for a short time',
     'It judges neither slow leaks nor rules that depend on speed. It needs root, Serf and PostgreSQL.',
@@ -116,7 +116,7 @@ export const SUITES: readonly Scenario[] = [
     playMatrices,
   ),
   suite(
-    'node-lines',
+    'nodes',
     25,
     'The other lines of Node.js',
     'The tests of `npm test` on each supported line, and all without `.long` on the oldest.',
