@@ -44,6 +44,7 @@ const cluster = await Cluster.create({
   nodeName: NAME,
   bind: `${HOST}:${CLUSTER_PORT}`,
   seeds: SEEDS?.split(','),
+  ready: false,
 })
 
 /**
@@ -208,4 +209,6 @@ handleSignals(cluster, {
   isEndless: ({ url = '' }) => url.split('?')[0].endsWith('/events'),
   ended: () => pool?.end(),
 })
+await cluster.warmUp()
+await cluster.setReady()
 server.listen(Number(PORT), HOST, () => console.log(`${NAME} is ready`))
