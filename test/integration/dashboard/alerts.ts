@@ -19,7 +19,7 @@ function alertsIn(page: string, heading: string) {
 }
 
 export const ALERTS = alertsIn('docs/reference/metrics.md', '## What to alert on')
-export const OBJECT_ALERTS = alertsIn('docs/guide/monitoring.md', '### Alerts for objects')
+export const OBJECT_ALERTS = alertsIn('docs/reference/metrics.md', '## Alerts for objects')
 
 export type Expectation = [minute: number, expr: string, holds: boolean]
 
