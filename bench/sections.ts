@@ -99,6 +99,13 @@ export const SECTIONS: readonly Section[] = [
     load: () => import('./sections/event-throughput.ts'),
   },
   {
+    name: 'large-events',
+    about: 'the cost and delays of user events among 60 members',
+    minutes: 8,
+    uses: ['Go', 'namespaces'],
+    load: () => import('./sections/large-events.ts'),
+  },
+  {
     name: 'event-intake',
     about: 'one member receives up to 200,000 events a second',
     minutes: 2,
