@@ -1,7 +1,7 @@
 /** `folkmoot/socket.io`: a Socket.IO adapter that needs no broker. */
 
 import type { Cluster } from '../cluster/cluster.ts'
-import { assertCluster } from '../cluster/internals.ts'
+import { assertCluster, INTERNALS } from '../cluster/internals.ts'
 import { InvalidArgument } from '../errors/errors.ts'
 import { assertKnownOptions } from '../options/validation.ts'
 import { copyOf } from '../util/copy.ts'
@@ -27,8 +27,11 @@ export type AdapterFactory = (namespace: Namespace) => FolkmootAdapter
 const MAX_TOPIC_BYTES = 200
 const MAX_TIMEOUT_MS = 2 ** 31 - 1
 
-/** By topic. An endpoint without servers has no subscriptions, listeners or timers. */
-const endpoints = new WeakMap<Cluster, Map<string, TopicEndpoint>>()
+/**
+ * The key of a cluster's endpoints, by topic. All copies of the package share them, since the other servers expect one
+ * count of operations from each process. An endpoint without servers has no subscriptions, listeners or timers.
+ */
+const ENDPOINTS = Symbol.for('folkmoot.socketIoEndpoints')
 
 /**
  * Waits for the join, and resolves when the running servers know this one. Clients that connect afterwards miss no
@@ -86,9 +89,10 @@ function endpointOf(
   topic: string,
   tags: Record<string, string> | undefined,
 ): TopicEndpoint {
-  const byTopic = endpoints.get(cluster) ?? new Map<string, TopicEndpoint>()
+  const internals = cluster[INTERNALS]
+  const byTopic: Map<string, TopicEndpoint> = Reflect.get(internals, ENDPOINTS) ?? new Map()
   const endpoint = byTopic.get(topic) ?? new TopicEndpoint(cluster, topic, tags && { tags: { ...tags } })
-  endpoints.set(cluster, byTopic.set(topic, endpoint))
+  Reflect.set(internals, ENDPOINTS, byTopic.set(topic, endpoint))
   // If calls differ in their tags, the common ones select the members of all.
   const common = Object.entries(tags ?? {}).filter(
     ([key, value]) => endpoint.servers.filter?.tags?.[key] === value,
