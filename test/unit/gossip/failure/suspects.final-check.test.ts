@@ -399,6 +399,7 @@ test('limits the requests for refutations when many suspicions end together', ()
   lone.advance(30_000)
   assert.equal(lone.events.filter((event) => event.startsWith('failed ')).length, 199)
   const { 'folkmoot.appeals': sent, 'folkmoot.appeals-skipped': skipped } = lone.stats()
-  assert.equal(sent + skipped, 199)
+  // Each final check takes 2 s, with a request every 0.5 s.
+  assert.equal(sent + skipped, 4 * 199)
   assert.ok(sent >= 64 && sent <= 192, `${sent}`)
 })
