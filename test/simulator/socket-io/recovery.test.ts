@@ -177,6 +177,25 @@ test('a server that starts in a partition gets what was sent since its start, an
   assert.ok(client.isConnected)
 })
 
+test('a new server disconnects nobody beside a worker that opens an emitter for each job', async (t) => {
+  const { sim, webs, add, losses } = await start(t, { emitOnly: true })
+  const [worker] = webs
+  worker.io.emit('news', 'old')
+  await sim.settled(closeServer(worker.io))
+  const { client } = await add()
+  const openEmitter = () => startServer(worker.node.cluster, { emitOnly: true })
+  const runJobs = async () => {
+    const first = await openEmitter()
+    first.emit('news', 'first')
+    await closeServer(first)
+    const second = await openEmitter()
+    second.emit('news', 'second')
+  }
+  await sim.settled(runJobs())
+  await sim.advance('1s')
+  assert.deepEqual([client.news, losses()], [['first', 'second'], 0])
+})
+
 test('runs the later operations if a listener of a fetched one throws', async (t) => {
   const { webs, cutOff, heal, warnings } = await start(t, {}, {})
   const [reader, writer] = webs
