@@ -133,9 +133,12 @@ if (members !== undefined) {
     tries: tries ?? String(MIN_TRIES),
     out: out ?? REPORT_FOLDER,
   }
-  runPool({ ...values, ...chosen, members, seed }, usage)
+  await runPool({ ...values, ...chosen, members, seed }, usage)
 } else if (campaign !== undefined)
   process.exitCode = (await runCampaign(...seedRange('campaign', campaign), most)) ? 0 : 1
 else if (nodes !== undefined)
-  runPool({ ...values, members: nodes, scenario: scenario ?? 'kill', tries: tries ?? '10', seed }, usage)
+  await runPool(
+    { ...values, members: nodes, scenario: scenario ?? 'kill', tries: tries ?? '10', seed },
+    usage,
+  )
 else playAll()

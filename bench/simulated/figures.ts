@@ -1,17 +1,12 @@
 /** The scenarios of `npm run simulate -- --members N`. Each plays one try in a new cluster, and returns its figures. */
-import {
-  deathsKnown,
-  eventsArrived,
-  joinKnown,
-  queryAnswered,
-  type Tries,
-  tagsKnown,
-} from '../../test/support/simulated/convergence.ts'
+import { deathsKnown, eventsArrived, type Tries } from '../../test/support/simulated/convergence.ts'
 import { detection } from '../../test/support/simulated/detection.ts'
+import { batchSizeOf, DEPLOY_BATCHES } from '../../test/support/simulated/incidents/departures.ts'
+import { type Incident, playIncident } from '../../test/support/simulated/incidents/incidents.ts'
+import { PoolFleet } from '../../test/support/simulated/incidents/pool-fleet.ts'
 import { interval } from '../../test/support/simulated/lifeguard.ts'
-import type { Step } from '../../test/support/simulated/pool.ts'
+import { Meter, type Step } from '../../test/support/simulated/pool.ts'
 import { spread } from '../../test/support/simulated/spread.ts'
-import { BATCHES, lostHost, rollingDeploy } from './incidents.ts'
 
 export interface Figures {
   rows: Record<string, number>[]
@@ -32,17 +27,31 @@ const LOADS = [
   [5_000, 4],
 ] as const
 
-const timed =
-  (run: (tries: Tries) => number[]) =>
-  (tries: Tries): Figures => ({ rows: [{ [COMPLETE]: run(tries)[0] }] })
-
 function trafficCells({ datagrams, bytes }: { datagrams: number; bytes: number }): Record<string, number> {
   return { 'datagrams/s': datagrams, [BYTES]: bytes }
 }
 
-const mostOf = ({ members }: Tries) => Math.floor((members * 4) / 5)
+/** Returns the time of an incident, and the cells that count its false positives and its traffic. */
+async function play(fleet: PoolFleet, incident: Incident): Promise<Record<string, number>> {
+  await fleet.wait([0, fleet.nodes[0].settings.probeInterval])
+  const meter = new Meter(fleet)
+  const ms = await playIncident(fleet, incident)
+  return { [COMPLETE]: ms, [FALSE_POSITIVES]: fleet.falseReports, ...trafficCells(meter.read()) }
+}
 
-export const SCENARIOS: Record<string, (tries: Tries) => Figures> = {
+const timed =
+  (incident: Incident) =>
+  async (tries: Tries): Promise<Figures> => ({
+    rows: [{ [COMPLETE]: (await play(PoolFleet.atRest(tries), incident))[COMPLETE] }],
+  })
+
+const timedDeaths =
+  (incident: 'most-crash' | 'most-lost') =>
+  async (tries: Tries): Promise<Figures> => ({
+    rows: (await deathsKnown(tries, incident)).map((ms) => ({ [COMPLETE]: ms })),
+  })
+
+export const SCENARIOS: Record<string, (tries: Tries) => Figures | Promise<Figures>> = {
   event(tries) {
     const found = spread({ ...tries, events: 1 })
     const row = {
@@ -54,11 +63,11 @@ export const SCENARIOS: Record<string, (tries: Tries) => Figures> = {
     }
     return { rows: [row], curve: found.curve }
   },
-  query: timed(queryAnswered),
-  tags: timed(tagsKnown),
-  join: timed(joinKnown),
-  'kill-most': timed((tries) => deathsKnown(tries, mostOf(tries), 'killed')),
-  silence: timed((tries) => deathsKnown(tries, mostOf(tries), 'silent')),
+  query: timed('query'),
+  tags: timed('tags'),
+  join: timed('join'),
+  'kill-most': timedDeaths('most-crash'),
+  silence: timedDeaths('most-lost'),
   load(tries) {
     const rows = LOADS.map(([rate, seconds]) => {
       const found = eventsArrived(tries, rate, seconds)
@@ -77,22 +86,17 @@ export const SCENARIOS: Record<string, (tries: Tries) => Figures> = {
     }
     return { rows: [row] }
   },
-  'lost-host'(tries) {
-    const found = lostHost(tries)
+  'lost-host': async (tries) => ({ rows: [await play(PoolFleet.atRest(tries), 'host-lost')] }),
+  async deploy(tries) {
+    const fleet = PoolFleet.atRest(tries)
+    let failedLeaves = 0
+    fleet.onTransition = ({ kind, name }) => {
+      if (kind === 'failed' && fleet.nodes.some((node) => node.name === name && node.mayLeave)) failedLeaves++
+    }
+    const cells = await play(fleet, 'deploy')
     return {
-      rows: [{ [COMPLETE]: found.ms, [FALSE_POSITIVES]: found.falsePositives, ...trafficCells(found) }],
+      rows: [{ 'batch size': batchSizeOf(tries.members), ...cells, 'leaves seen as failures': failedLeaves }],
     }
-  },
-  deploy(tries) {
-    const found = rollingDeploy(tries)
-    const row = {
-      'batch size': found.batchSize,
-      [COMPLETE]: found.ms,
-      [FALSE_POSITIVES]: found.falsePositives,
-      'leaves seen as failures': found.failedLeaves,
-      ...trafficCells(found),
-    }
-    return { rows: [row] }
   },
   blocked({ members, loss, seed, options }) {
     const anomalies = { concurrent: Math.max(1, members >> 3), lasting: 8_200, pausing: 64, length: 60_000 }
@@ -113,7 +117,7 @@ export const ABOUT: Record<string, string> = {
   kill: 'A process is killed. The time until the first and the last member report the failure.',
   'lost-host':
     'One host loses its power or its network, so that no connection closes. The time until all members report the failure.',
-  deploy: `A rolling deploy of ${BATCHES} batches. In each, 2% new members join, and then as many old ones leave. The longest time from the joins or the leaves of a batch until all lists are right.`,
+  deploy: `A rolling deploy of ${DEPLOY_BATCHES} batches. In each, 2% new members join, and then as many old ones leave. The longest time from the joins or the leaves of a batch until all lists are right.`,
   event: 'A member sends a user event. The time until half, 99% and all of the members have received it.',
   query: 'A member sends a query. The time until it has the answers of all members.',
   tags: 'A member changes its tags. The time until all members have them.',

@@ -1,8 +1,9 @@
 /** A large simulated cluster whose traffic and failures are counted. */
 import { SAFE_PACKET_BYTES } from '../../../src/detector/packet-sender.ts'
 import { STATUS } from '../../../src/mail/event-records.ts'
+import type { ClusterOptions } from '../../../src/options/options.ts'
 import { dropAnnouncements, introduce, SETTLE_MS } from '../../../src/simulator/preformed-pool.ts'
-import { type SimulatedNode, type Transition, World } from './simulator.ts'
+import { type SimulatedNode, type Transition, World, type WorldOptions } from './simulator.ts'
 
 const CHECK_INTERVAL_MS = 250
 /** The members have their watchers by then. */
@@ -14,6 +15,36 @@ export interface Traffic {
   bytes: number
 }
 
+/** Members that list each other without a join, and are at rest. `optionsOf` has further options by index. */
+export function introducedWorld(
+  members: number,
+  given: WorldOptions,
+  optionsOf: (index: number) => ClusterOptions = () => ({}),
+): World {
+  const world = new World({
+    handling: 'pass',
+    applications: 'light',
+    verifiesTables: false,
+    ...given,
+    // Compression only costs time here. Without it, full packets of the default size would be split.
+    options: {
+      compression: false,
+      udpBufferSize: SAFE_PACKET_BYTES,
+      hostStall: { after: 0 },
+      ...given.options,
+    },
+  })
+  const nodes = Array.from({ length: members }, (_, i) => world.startOne(optionsOf(i)))
+  const { weather } = world.network
+  world.network.weather = { ...weather, loss: 1 }
+  introduce(nodes)
+  world.run(SETTLE_MS)
+  dropAnnouncements(nodes)
+  world.network.weather = weather
+  world.run(REST_MS)
+  return world
+}
+
 export class CountedCluster {
   readonly world: World
   /** The `member-failed` events since `resetCounts`. */
@@ -22,27 +53,13 @@ export class CountedCluster {
 
   /** Starts with this many members, which list each other and are at rest. */
   constructor(members: number, seed = 1) {
-    const world = new World({
+    this.world = introducedWorld(members, {
       seed,
-      handling: 'pass',
-      applications: 'light',
-      verifiesTables: false,
-      // Compression only costs time here. Without it, full packets of the default size would be split.
-      options: { compression: false, udpBufferSize: SAFE_PACKET_BYTES, hostStall: { after: 0 } },
       keep: (transition) => {
         if (transition.kind === 'failed') this.failures.push(transition)
         return false
       },
     })
-    this.world = world
-    const nodes = world.start(members)
-    const { weather } = world.network
-    world.network.weather = { ...weather, loss: 1 }
-    introduce(nodes)
-    world.run(SETTLE_MS)
-    dropAnnouncements(nodes)
-    world.network.weather = weather
-    world.run(REST_MS)
     this.resetCounts()
   }
 

@@ -7,13 +7,13 @@ import { deathsKnown, eventsArrived } from '../../../support/simulated/convergen
 
 const TRIES = { loss: 0, seed: 1, repeat: 30, options: {} }
 
-test('detects within 4 s that 24 of 30 processes were killed at once', () => {
-  const times = deathsKnown({ ...TRIES, members: 30, repeat: IS_EXTENDED ? 5 : 2 }, 24, 'killed')
+test('detects within 4 s that 24 of 30 processes were killed at once', async () => {
+  const times = await deathsKnown({ ...TRIES, members: 30, repeat: IS_EXTENDED ? 5 : 2 }, 'most-crash')
   assert.ok(Math.max(...times) <= 4_000, times.join())
 })
 
-test('detects within 20 s that 8 of 10 members fell silent, nine times in ten', () => {
-  const times = deathsKnown({ ...TRIES, members: 10 }, 8, 'silent')
+test('detects within 20 s that 8 of 10 members fell silent, nine times in ten', async () => {
+  const times = await deathsKnown({ ...TRIES, members: 10 }, 'most-lost')
   assert.ok(quantile(times, 0.9) <= 20_000, times.join())
 })
 

@@ -3,9 +3,9 @@ import { once } from 'node:events'
 import { connect, createServer, type Socket } from 'node:net'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { Draws } from '../../../support/draws.ts'
 import { ConnectionPool } from '../../../support/overload/connection-pool.ts'
 import type { Scope } from '../../../support/servers/programs.ts'
-import type { Draws } from '../draws.ts'
 
 const PAGE_ROWS = 3_000
 const POOL_CONNECTIONS = 10

@@ -2,8 +2,8 @@
 import { readFile } from 'node:fs'
 import { devNull } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { Draws } from '../../../support/draws.ts'
 import type { HistoryKey } from '../compare.ts'
-import { Draws } from '../draws.ts'
 import type { Backend } from './backend.ts'
 
 export interface Load {

@@ -1,6 +1,6 @@
 /** Ordinary programs that publish messages. Each awaits every `publish()`, as the guide asks. */
 import type { Cluster } from 'folkmoot'
-import type { Draws } from '../draws.ts'
+import type { Draws } from '../../../support/draws.ts'
 
 const MIB = 2 ** 20
 /** These two keep a history at about a second of CPU time. */

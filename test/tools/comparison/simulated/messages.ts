@@ -1,9 +1,9 @@
 /** The subject `messages`: a program runs to its end, through a disturbance. */
 import type { Cluster } from 'folkmoot'
 import type { SimulatedProcess, Simulation, simulate } from 'folkmoot/simulator'
+import { Draws } from '../../../support/draws.ts'
 import { SILENT_LOGGER } from '../builds.ts'
 import type { HistoryKey } from '../compare.ts'
-import { Draws } from '../draws.ts'
 import { drawSizes, PROGRAMS, SETTLE_MS, Work } from './message-programs.ts'
 import type { Played } from './player.ts'
 

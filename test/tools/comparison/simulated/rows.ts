@@ -4,9 +4,10 @@ import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from '
 import { join } from 'node:path'
 import { cacheDirectory } from '../../../support/cache.ts'
 import type { Scope } from '../../../support/servers/programs.ts'
+import { BASIC_INCIDENTS } from '../../../support/simulated/incidents/basic.ts'
+import { CONDITIONS } from '../../../support/simulated/incidents/conditions.ts'
 import { type Build, type Program, specifierOf, startProgram } from '../builds.ts'
 import type { Figures, HistoryKey, Row } from '../compare.ts'
-import { CONDITIONS, INCIDENTS } from './membership.ts'
 import { PROGRAMS } from './message-programs.ts'
 import { DISTURBANCES } from './messages.ts'
 import type { Controls, Played } from './player.ts'
@@ -57,9 +58,14 @@ const MEMBERSHIP = {
 /** The modules that determine the figures of the baseline, by subject. */
 const WORK_MODULES: Readonly<Record<string, readonly string[]>> = {
   messages: ['messages', 'message-programs'],
-  membership: ['membership', 'fleet'],
+  membership: [
+    'membership',
+    ...['basic', 'conditions', 'fleet', 'public-fleet'].map(
+      (name) => `../../../support/simulated/incidents/${name}`,
+    ),
+  ],
 }
-const COMMON_MODULES = ['player', '../draws', '../../../../src/util/random']
+const COMMON_MODULES = ['player', '../../../support/draws', '../../../../src/util/random']
 
 export function simulatedRows(scope: Scope): Row[] {
   const players = new Map<string | undefined, Promise<Program<Controls>>>()
@@ -85,7 +91,7 @@ export function simulatedRows(scope: Scope): Row[] {
       histories: 6,
       maxHistories: 24,
     })),
-    ...cross(CONDITIONS, INCIDENTS).map((name) => ({ name: `membership/${name}`, ...MEMBERSHIP })),
+    ...cross(CONDITIONS, BASIC_INCIDENTS).map((name) => ({ name: `membership/${name}`, ...MEMBERSHIP })),
   ].map((row) => ({ ...row, play }))
 }
 

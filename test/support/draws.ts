@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { SeededRandom } from '../../../src/util/random.ts'
+import { SeededRandom } from '../../src/util/random.ts'
 
 export type Range = readonly [min: number, max: number]
 
