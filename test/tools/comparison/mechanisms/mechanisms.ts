@@ -1,0 +1,9 @@
+/** The rows of `docs/internals/mechanisms.md`, in its order. */
+import type { Mechanism } from './mechanism.ts'
+import { EVENTS } from './rows/events.ts'
+import { FAILURES } from './rows/failures.ts'
+import { NEWS } from './rows/news.ts'
+import { PROCESSES } from './rows/processes.ts'
+import { STRESS } from './rows/stress.ts'
+
+export const MECHANISMS: readonly Mechanism[] = [...FAILURES, ...NEWS, ...PROCESSES, ...EVENTS, ...STRESS]

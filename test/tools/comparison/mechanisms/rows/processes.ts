@@ -1,0 +1,106 @@
+/** The mechanisms of restarts and joins. */
+import type { Mechanism } from '../mechanism.ts'
+import { skip, swap } from '../switches.ts'
+
+export const PROCESSES: readonly Mechanism[] = [
+  {
+    name: 'restarts/stamps',
+    does: 'a member announces the stamp of its process',
+    edits: [
+      swap('gossip/membership/own-process.ts', 'members.setOwnStamp(self.row, this.#stamp)', 'undefined'),
+      skip('gossip/membership/own-process.ts', '#succeed(incarnation: number): void {'),
+    ],
+    scene: { incident: 'quick-restart', members: 6 },
+    figure: 'count',
+    measures: 'members of 5 that get no event for an immediate restart',
+    seeds: 3,
+  },
+  {
+    name: 'restarts/hints',
+    does: 'the restart of a Serf agent is inferred',
+    edits: [skip('gossip/membership/restart-hints.ts', 'hasBoth(row: number): boolean {', 'false')],
+    scene: { incident: 'quick-restart-after-tags', members: 6, hasAgents: true },
+    figure: 'count',
+    measures: 'members of 3 that get no event for the immediate restart of a Serf agent',
+    seeds: 3,
+  },
+  {
+    name: 'restarts/name-takeover',
+    does: 'the owner of a contested name is pinged',
+    edits: [
+      swap('gossip/membership/name-conflicts.ts', 'deadNodeReclaimTime > 0', 'false', ') this.#askBoth'),
+    ],
+    scene: { incident: 'restart-elsewhere', members: 6 },
+    figure: 'ms',
+    measures: 'time until 6 members list one that has restarted on another host',
+    seeds: 3,
+  },
+  {
+    name: 'restarts/held-leave',
+    does: 'a successor can refute the leave of its predecessor',
+    edits: [
+      skip('gossip/membership/successors.ts', 'holdsLeave(row: number, claim: Claim): boolean {', 'false'),
+    ],
+    scene: { incident: 'successor-in-split', members: 6 },
+    figure: 'count',
+    measures: 'reports that a running successor has left, after a partition of 6 members',
+    seeds: 3,
+  },
+  {
+    name: 'joins/confirmation',
+    does: 'a join waits until a member lists the newcomer and UDP works',
+    edits: [swap('gossip/join/join-confirmation.ts', 'isConfirmed(join)', 'true')],
+    scene: { incident: 'join-without-udp', members: 3 },
+    figure: 'count',
+    measures: 'joins that report success although UDP is blocked, of 1',
+    seeds: 1,
+  },
+  {
+    name: 'joins/echo',
+    does: "a seed echoes the newcomer's entry",
+    edits: [swap('gossip/membership/membership.ts', 'this.#announcer.sendAlive(row, row)', 'undefined')],
+    scene: { incident: 'join-call', members: 40 },
+    figure: 'ms',
+    measures: 'time until a join of 40 members returns',
+    seeds: 1,
+  },
+  {
+    name: 'joins/concurrent-dials',
+    does: 'ten seeds are dialed at once',
+    edits: [
+      swap('gossip/join/seed-dialer.ts', 'MAX_FRESH_DIALS', '1', ' && this'),
+      swap('gossip/join/seed-dialer.ts', 'MAX_FRESH_DIALS', '1', ' || room'),
+    ],
+    scene: { incident: 'join-past-lost-seeds', members: 3 },
+    figure: 'ms',
+    measures: 'time until a join returns whose first five seeds are lost',
+    seeds: 1,
+  },
+  {
+    name: 'joins/listed-seeds',
+    does: 'a seed that is listed as alive gets no push/pull',
+    edits: [swap('gossip/join/seed-dialer.ts', '!unknown.has(dial.address)', 'false')],
+    scene: { incident: 'join-through-all', members: 30 },
+    figure: 'connections',
+    measures: 'connections of a join with 30 members as its seeds',
+    seeds: 1,
+  },
+  {
+    name: 'joins/comparison',
+    does: 'a newcomer compares its list with one member',
+    edits: [skip('gossip/push-pull/anti-entropy.ts', 'onJoined(): void {')],
+    scene: { incident: 'concurrent-joins', members: 40 },
+    figure: 'ms',
+    measures: 'time until all lists are right after four members have joined 40 through different seeds',
+    seeds: 3,
+  },
+  {
+    name: 'joins/missing-seeds',
+    does: 'a joined member dials the seeds that it does not list',
+    edits: [swap('gossip/join/rejoin.ts', 'CLUSTER_ATTEMPTS_PER_ROUND', '0', ') return undefined')],
+    scene: { incident: 'long-split', members: 6, options: { seeds: ['10.0.0.1'], reconnectTimeout: 10_000 } },
+    figure: 'ms',
+    measures: 'time until two halves of 6 members merge after they have reaped each other',
+    seeds: 2,
+  },
+]
