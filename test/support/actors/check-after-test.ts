@@ -1,6 +1,7 @@
-/** Runs the check of `leftovers.ts` on the actor of a fixture, when the test that created it has ended. */
+/** Runs the checks of `kept-views.ts` and `leftovers.ts` on the actor of a fixture, when the test that created it has ended. */
 import assert from 'node:assert/strict'
 import { after } from 'node:test'
+import { assertNoViews } from './kept-views.ts'
 import { EMPTIED_BY_OTHERS } from './lasting-state.ts'
 import { findLeftovers } from './leftovers.ts'
 
@@ -17,6 +18,7 @@ export function checkAfterTest(actor: object, rest: (milliseconds: number) => vo
   pendingChecks += 1
   after(() => {
     pendingChecks -= 1
+    assertNoViews(actor, actor.constructor.name)
     const leftovers = findLeftovers(new Map([[actor.constructor.name, actor]]), rest, {
       limitMs: MAX_REST_MS,
       ignored: EMPTIED_BY_OTHERS,

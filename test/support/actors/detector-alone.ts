@@ -24,6 +24,7 @@ import {
 import { statsIn } from '../stats.ts'
 import { utf8 } from '../text.ts'
 import { checkAfterTest } from './check-after-test.ts'
+import { withoutViews } from './kept-views.ts'
 import { addPeerUpdate } from './peer-update.ts'
 
 export interface SentMessage {
@@ -65,7 +66,7 @@ export class LoneDetector {
     this.detector = new Detector(settings, {
       random: new SeededRandom(seed),
       fillRandom: fillFrom(new SeededRandom(8)),
-      gossip: { send: (mail) => this.toGossip.push(mail), backlog: () => this.backlog },
+      gossip: { send: (mail) => this.toGossip.push(withoutViews(mail)), backlog: () => this.backlog },
       send: (packet, ip, port, seqNo) =>
         this.packets.push({ packet: packet.slice(), to: `${ip}:${port}`, seqNo }),
       dialPing: (seqNo, ip, port) => this.dialled.push({ seqNo, to: `${ip}:${port}` }),

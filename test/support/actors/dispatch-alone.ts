@@ -39,6 +39,7 @@ import { encodeTags } from '../../../src/wire/tags.ts'
 import { statsIn } from '../stats.ts'
 import { textOf, utf8 } from '../text.ts'
 import { checkAfterTest } from './check-after-test.ts'
+import { withoutViews } from './kept-views.ts'
 import { userEvent } from './user-event.ts'
 
 export interface MemberFields {
@@ -91,14 +92,14 @@ export class LoneDispatch {
     const settings = validateOptions({ nodeName: 'self', bind: '127.0.0.1:7946', ...options }, 'self')
     this.dispatch = new Dispatch(settings, {
       random: new SeededRandom(1),
-      gossip: { send: (mail) => this.toGossip.push(mail), backlog: () => 0 },
+      gossip: { send: (mail) => this.toGossip.push(withoutViews(mail)), backlog: () => 0 },
       deliver: (news) => {
         if (news.type === 'mirror') return
         const { buffers, seq } = news
         for (const bytes of buffers) this.#read(bytes)
         queueMicrotask(() => this.dispatch.receive({ type: 'events-handled', seq }, this.now))
       },
-      query: (mail) => this.mail.push(mail),
+      query: (mail) => this.mail.push(withoutViews(mail)),
       file: (operation) => this.operations.push(operation),
       reply: (id, outcome) => this.replies.set(id, outcome),
       log: (level, text) => this.logged.push(`${level} ${text}`),

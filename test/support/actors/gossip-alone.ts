@@ -31,6 +31,7 @@ import { Writer } from '../../../src/wire/msgpack/writer.ts'
 import { statsIn } from '../stats.ts'
 import { textOf, utf8 } from '../text.ts'
 import { checkAfterTest } from './check-after-test.ts'
+import { withoutViews } from './kept-views.ts'
 
 export const VERSIONS = Uint8Array.of(1, 5, 2, 1, 5, 5)
 /** Those of a Serf agent. */
@@ -140,7 +141,10 @@ export class LoneGossip {
       stopwatch: () => this.now,
       wallClock: () => this.now + this.suspendedMs,
       detector: { send: (mail) => this.#sendToDetector(mail), backlog: () => 0 },
-      dispatch: { send: (mail) => this.toDispatch.push(mail), backlog: () => this.dispatchBacklog },
+      dispatch: {
+        send: (mail) => this.toDispatch.push(withoutViews(mail)),
+        backlog: () => this.dispatchBacklog,
+      },
       toLinks: (mail) => this.toLinks.push(mail),
       dial: (stream, ip, port) => this.dialled.push({ stream, ip, port }),
       write: (stream, bytes) => this.written.set(stream, [...(this.written.get(stream) ?? []), bytes]),
@@ -161,7 +165,7 @@ export class LoneGossip {
   }
 
   #sendToDetector(mail: ToDetector): void {
-    this.toDetector.push(mail)
+    this.toDetector.push(withoutViews(mail))
     if (mail.type === 'check') this.#checks.set(mail.row, mail)
   }
 
