@@ -38,12 +38,16 @@ test('declares a member dead behind a proxy that accepts connections', async (t)
 
   proxy.isSilent = true
   for (const member of [one, two]) await listed(member, 'behind', 'failed', 40_000)
-  const [path] = (await one.paths()).filter(({ name }) => name === 'behind')
-  assert.equal(path.status, 'no answer')
-  assert.equal(path.tcp, 0, 'a connection counted as an answer')
   assert.ok(proxy.unanswered > 0, 'nobody tried')
-  const { detector } = await one.stats()
-  assert.ok(detector['probe.failed'] > 0)
-  assert.equal(detector['probe.acked-stream'] ?? 0, 0)
+  // One member can learn of the failure from the other before its own probe has ended.
+  const unanswered = []
+  for (const member of [one, two]) {
+    const [path] = (await member.paths()).filter(({ name }) => name === 'behind')
+    const { detector } = await member.stats()
+    assert.equal(path.tcp, 0, 'a connection counted as an answer')
+    assert.equal(detector['probe.acked-stream'] ?? 0, 0)
+    unanswered.push(path.status === 'no answer' && detector['probe.failed'] > 0)
+  }
+  assert.ok(unanswered.includes(true), 'no member has seen a probe fail')
   assert.equal(two.member('one')?.status, 'alive')
 })
