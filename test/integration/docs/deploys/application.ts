@@ -33,17 +33,17 @@ const WEBSOCKETS = `
 const APPLICATION = `
   const { setTimeout: pause } = process.getBuiltinModule('node:timers/promises')
   const runProgram = process.getBuiltinModule('node:util').promisify(process.getBuiltinModule('node:child_process').execFile)
-  const pool = await process.getBuiltinModule('node:fs/promises').open(process.execPath)
-  globalThis.closePools = () => pool.close().then(() => console.log('the pool is closed'))
+  const openFile = await process.getBuiltinModule('node:fs/promises').open(process.execPath)
+  globalThis.closePools = () => openFile.close().then(() => console.log('the pool is closed'))
   await pause(${START_MS})
   ${WEBSOCKETS}
   ${blockWith('docs/guide/jobs-and-streams.md', ':8000/answer')}
-  cluster.subscribe('lookup', () => pool.stat().then(() => String(process.pid)))
+  cluster.subscribe('lookup', () => openFile.stat().then(() => String(process.pid)))
   cluster.subscribe('job', async () => {
     const child = runProgram('sleep', ['${JOB_SECONDS}'])
     console.log('a job has started')
     await child
-    await pool.stat()
+    await openFile.stat()
     return String(process.pid)
   }, { concurrency: 4 });
 `
