@@ -129,7 +129,7 @@ export class Returns implements TimedComponent {
     const timeoutMs = TCP_PING_ROUND_TRIPS * settings.probeTimeout
     const done = (error: string) => this.#onResult(pinged, error === '')
     // If a late ack did not count, each further copy of the message would add a ping to the load.
-    this.#streams.ping(ip, port, bytes.subarray(nodeStart, nodeEnd), timeoutMs, done, 'dial')
+    this.#streams.ping(ip, port, bytes.slice(nodeStart, nodeEnd), timeoutMs, done, 'dial')
   }
 
   #onResult({ name, claim, retry }: Return, isAck: boolean): void {

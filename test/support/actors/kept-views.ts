@@ -9,6 +9,7 @@ import { fieldsOf } from './leftovers.ts'
 /** A class, `Class.field`, or `type.field` of a mail. Each key is a reason. */
 const HOLDERS_OF_VIEWS: Record<string, string[]> = {
   'A reader, which still points at its last message': [
+    'Claim.bytes',
     'QueryCursor.bytes',
     'RelayCursor.bytes',
     'ResponseCursor.bytes',
