@@ -154,7 +154,7 @@ export class EventSender implements TimedComponent {
     const { broadcasts, clock, outbox } = this.#context
     const canSend = !this.#isAlone || this.#isJoining()
     const mayBeOwn = clock.now < this.#acceptedAt + QUEUED_FOR_MS
-    const hasUnsent = this.#calls.length > 0 || this.#direct.unsentBytes > 0
+    const hasUnsent = this.#calls.length > 0 || this.#direct.isSending
     if (hasUnsent || (mayBeOwn && broadcasts.hasFreshEvents)) this.#busyAt = clock.now
     else this.#direct.repeatLast()
     const isDone = !canSend || clock.now >= this.#busyAt + LINGER_MS

@@ -20,6 +20,8 @@ const UPDATE_INTERVAL_MS = 1_000
 /** Pings carry another sender's sequence number for the longer of these two periods. */
 const RECENT_MS = 10_000
 const RECENT_PROBES = 10
+/** A sender counts as active for this long after its last event. */
+const ACTIVE_MS = 1_000
 /** Bytes of an entry besides the name, and of all entries in a ping. */
 const ENTRY_BYTES = 14
 const MAX_LIST_BYTES = 256
@@ -31,6 +33,8 @@ const STALE_FRACTION = 0.25
 
 export class NewestSeqs implements TimedComponent {
   wakeAt = Number.POSITIVE_INFINITY
+  /** The other members that were sending events at the last update. */
+  activeSenders = 0
   readonly #context: GossipContext
   readonly #order: EventOrder
   readonly #routes: RepairRoutes
@@ -72,6 +76,7 @@ export class NewestSeqs implements TimedComponent {
           all.push(sequence)
     const own = all.filter((sequence) => order.isOwn(sequence))
     const recent = all.filter((sequence) => !order.isOwn(sequence) && sequence.history.lastAt >= since)
+    this.activeSenders = recent.filter(({ history }) => history.lastAt >= clock.now - ACTIVE_MS).length
     const idleMs = recent.length > 0 ? 0 : Math.min(...own.map(({ history }) => clock.now - history.lastAt))
     this.wakeAt = clock.now + Math.max(UPDATE_INTERVAL_MS, STALE_FRACTION * idleMs)
     const first = random.below(recent.length)

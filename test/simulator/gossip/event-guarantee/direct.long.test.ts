@@ -1,4 +1,4 @@
-/** Small clusters, in which a sender sends each event once to every member. */
+/** Clusters in which a sender sends each event once to every member. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { SimulatedProcess } from 'folkmoot/simulator'
@@ -58,14 +58,10 @@ test('gossips while a member lacks the mark, as a Serf agent does, from the midd
   assert.ok((await bytesPerEvent(cluster, others)) < 40, 'gossip stops after its leave')
 })
 
-test('gossips among more than 33 members', async (t) => {
-  const cluster = await JudgedCluster.start(t, 33, PLAIN)
-  const { sim } = cluster
-  const forwarded = () => bytesPerEvent(cluster, sim.nodes.slice(1, 4), 200)
-  assert.ok((await forwarded()) < 60)
-  await sim.start(1, { seeds: [sim.nodes[0].address] })
-  await sim.until(() => sim.isOneView)
-  assert.ok((await forwarded()) > 200)
+test('forwards no event among more than 33 members either', async (t) => {
+  const cluster = await JudgedCluster.start(t, 40, PLAIN)
+  assert.ok((await bytesPerEvent(cluster, cluster.sim.nodes.slice(1, 4), 200)) < 60)
+  await cluster.judge()
 })
 
 test('delivers a stream across a one-way cut, and returns to gossip for it', async (t) => {

@@ -110,14 +110,6 @@ test('gossips with the timing of Serf', () => {
   assert.equal(queued(member), 1)
 })
 
-test('gossips among more than 33 members', () => {
-  for (const others of [32, 33]) {
-    const member = quiet({}, others)
-    member.send()
-    assert.equal(queued(member), others - 32)
-  }
-})
-
 test('gossips for three probe intervals after packet loss', () => {
   for (const afterMs of [2_999, 3_000]) {
     const member = quiet()
