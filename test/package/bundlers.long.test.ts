@@ -7,7 +7,7 @@ import { cpSync, mkdirSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
-import { IS_EXTENDED } from '../support/scale.ts'
+import { IS_FULL_MATRIX } from '../support/scale.ts'
 import { bundlers, consumer, folderIn, programUnder, root, run, withoutRegistry } from './installations.ts'
 
 const skip = await withoutRegistry()
@@ -80,7 +80,7 @@ for (const [bundler, main] of [
   ['rolldown', 'main.js'],
   ['Rollup', 'main.js'],
   ['webpack', 'main.mjs'],
-].slice(0, IS_EXTENDED ? undefined : 2)) {
+].slice(0, IS_FULL_MATRIX ? undefined : 2)) {
   test(`runs a bundle of ${bundler} as documented`, { skip }, async (t) => {
     const file = bundler === 'Vite' ? 'vite.config.mjs' : 'build.mjs'
     const folder = await bundlerFolder(t, { 'main.js': MAIN, [file]: recipe(bundler) })
@@ -118,7 +118,7 @@ for (const [bundler, setting, addition] of [
   ['rolldown', "format: 'esm'", ', minify: true'],
   ['Rollup', 'commonjs()', `, ${ROLLUP_MINIFIER}`],
   ['webpack', "mode: 'production'", ''],
-].slice(0, IS_EXTENDED ? undefined : 2))
+].slice(0, IS_FULL_MATRIX ? undefined : 2))
   test(`errors keep their class, name and code in a minified bundle of ${bundler}`, { skip }, async (t) => {
     const file = bundler === 'Vite' ? 'vite.config.mjs' : 'build.mjs'
     const build = recipe(bundler).replace(setting, setting + addition)
@@ -165,7 +165,7 @@ meet(Cluster, { workers }).then((names) => console.log(\`\${names.length} member
   assert.equal(await start(moveAway(t, join(folder, 'out'), 'main.cjs'), 'main.cjs'), '2 members\n')
 })
 
-for (const pool of IS_EXTENDED ? ['forks', 'threads'] : ['threads']) {
+for (const pool of IS_FULL_MATRIX ? ['forks', 'threads'] : ['threads']) {
   test(`runs in Vitest with tests in ${pool}`, { skip }, async (t) => {
     const suite = `import { Cluster } from 'folkmoot'
 import { simulate } from 'folkmoot/simulator'

@@ -1,13 +1,13 @@
 /**
  * A fresh clone with the README's commands: install, start, test, and use the package in a folder
- * beside it. It uses the newest Node.js, and with `EXTENDED=true` every supported line.
+ * beside it. It uses the newest Node.js, and with `FULL_MATRIX=true` every supported line.
  */
 import assert from 'node:assert/strict'
 import { existsSync, mkdirSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
-import { IS_EXTENDED } from '../support/scale.ts'
+import { IS_FULL_MATRIX } from '../support/scale.ts'
 import {
   blockUnder,
   folderIn,
@@ -25,7 +25,7 @@ const skip = await withoutRegistry()
 const TESTS = 'cluster/lifecycle/start-and-stop'
 
 describe('a fresh clone', { concurrency: 2, skip }, () => {
-  for (const version of IS_EXTENDED ? NODE_LINES : NODE_LINES.slice(-1)) {
+  for (const version of IS_FULL_MATRIX ? NODE_LINES : NODE_LINES.slice(-1)) {
     test(`installs, starts and passes tests on Node ${version}`, async (t) => {
       const folder = folderIn(t, tmpdir())
       const checkout = join(folder, 'folkmoot-main')

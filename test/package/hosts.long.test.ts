@@ -8,7 +8,7 @@ import { existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from '
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
-import { IS_EXTENDED } from '../support/scale.ts'
+import { IS_FULL_MATRIX } from '../support/scale.ts'
 import {
   folderIn,
   hosts,
@@ -166,12 +166,12 @@ async function compile(folder: string, module: string, typescript: string): Prom
 }
 
 describe('installed, compiled and run', { concurrency: 1, skip }, () => {
-  for (const manager of IS_EXTENDED ? MANAGERS : MAIN_MANAGERS) {
+  for (const manager of IS_FULL_MATRIX ? MANAGERS : MAIN_MANAGERS) {
     test(`runs with ${manager}`, async (t) => {
       const [[first]] = TABLE[manager]
       const { folder, run } = await project(t, manager, first)
       writeFileSync(join(folder, 'main.mjs'), PROGRAM.replace(': string', ''))
-      for (const [version, module, typescript] of TABLE[manager].slice(0, IS_EXTENDED ? undefined : 1)) {
+      for (const [version, module, typescript] of TABLE[manager].slice(0, IS_FULL_MATRIX ? undefined : 1)) {
         const program = module === '' ? 'main.mjs' : await compile(folder, module, typescript)
         assert.equal(await run(version, program), outputOf(manager), `Node ${version}, module ${module}`)
       }

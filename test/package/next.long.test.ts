@@ -16,7 +16,7 @@ import { addressOf } from '../support/local.ts'
 import { tolerantMember } from '../support/members.ts'
 import { freePort } from '../support/networks/addresses.ts'
 import { isRunning } from '../support/processes/child-process.ts'
-import { IS_EXTENDED } from '../support/scale.ts'
+import { IS_FULL_MATRIX } from '../support/scale.ts'
 import { blockUnder, consumer, folderIn, hosts, run, withoutRegistry } from './installations.ts'
 
 const skip = await withoutRegistry()
@@ -153,7 +153,7 @@ test('builds a module with objects, whose state a page and a route share', { ski
   })
 })
 
-if (IS_EXTENDED) {
+if (IS_FULL_MATRIX) {
   test("runs in Next.js with threads: 'one' and the documented setting", { skip }, async (t) => {
     const folder = await build(t, blockUnder('Next.js', 'js bundle'), 'one')
     assert.deepEqual(await answerOf(moveAway(t, folder), 'server.js'), [HOST])

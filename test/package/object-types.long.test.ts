@@ -2,14 +2,14 @@
 import { mkdirSync, readFileSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { IS_EXTENDED } from '../support/scale.ts'
+import { IS_FULL_MATRIX } from '../support/scale.ts'
 import { consumer, folderIn, hosts, root, run, withoutRegistry } from './installations.ts'
 
 const skip = await withoutRegistry()
 
 const FILES = ['object-types.ts', 'migration-types.ts']
 /** Inference differs between the releases of TypeScript, so the oldest supported one always runs. */
-const VERSIONS = IS_EXTENDED ? ['5.7', '5.9', '6', '7'] : ['5.7', '7']
+const VERSIONS = IS_FULL_MATRIX ? ['5.7', '5.9', '6', '7'] : ['5.7', '7']
 
 for (const version of VERSIONS)
   test(`infers methods and migrations, and checks idempotent, in strict TypeScript ${version}`, {

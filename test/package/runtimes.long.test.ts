@@ -13,7 +13,7 @@ import { type TestContext, test } from 'node:test'
 import { Cluster } from 'folkmoot'
 import { eventually } from '../support/eventually.ts'
 import { addressOf, DETECTING } from '../support/local.ts'
-import { IS_EXTENDED } from '../support/scale.ts'
+import { IS_FULL_MATRIX } from '../support/scale.ts'
 import {
   blockUnder,
   bundlers,
@@ -137,7 +137,7 @@ test('runs where Node refuses the network to the main thread', { skip }, async (
   await runBesideMembers(t, command, cwd, await shellWith('26'), false)
 })
 
-if (IS_EXTENDED) {
+if (IS_FULL_MATRIX) {
   test('runs as a single executable', { skip }, async (t) => {
     const folder = folderIn(t, await bundlers(), {
       'main.js': GUEST,

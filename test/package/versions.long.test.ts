@@ -7,7 +7,7 @@ import assert from 'node:assert/strict'
 import { mkdirSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
-import { IS_EXTENDED } from '../support/scale.ts'
+import { IS_FULL_MATRIX } from '../support/scale.ts'
 import { consumer, folderIn, NODE_LINES, nodeBinary, root, run, withoutRegistry } from './installations.ts'
 
 const skip = await withoutRegistry()
@@ -71,7 +71,7 @@ console.log(decodePacket(encodeTree(ping)).name, process.version)
 `
 
 describe('versions of Node', { concurrency: 1, skip }, () => {
-  for (const version of IS_EXTENDED ? NODE_LINES : [NODE_LINES[0], ...NODE_LINES.slice(-1)]) {
+  for (const version of IS_FULL_MATRIX ? NODE_LINES : [NODE_LINES[0], ...NODE_LINES.slice(-1)]) {
     test(`runs on Node ${version}`, async (t) => {
       const node = await nodeBinary(version)
       const folder = folderIn(t, await consumer(), { 'program.mjs': PROGRAM })

@@ -5,10 +5,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SETTLE_MS, sendState, stateOf } from '../../src/simulator/preformed-pool.ts'
-import { IS_EXTENDED } from '../support/scale.ts'
+import { IS_FULL_MATRIX } from '../support/scale.ts'
 import { type SimulatedNode, World } from '../support/simulated/simulator.ts'
 
-const MEMBERS = IS_EXTENDED ? 512 : 192
+const MEMBERS = IS_FULL_MATRIX ? 512 : 192
 const FEW = 128
 
 test(`starts ${MEMBERS} members that list each other, without gossip or failures`, () => {
@@ -38,7 +38,7 @@ test('gives a preformed member the state of a push/pull', () => {
   const told = new World({ seed: 4, handling: 'share', applications: 'light', options })
   copied.preformedPool(MEMBERS)
   const state = stateOf(told.start(MEMBERS))
-  for (const index of IS_EXTENDED ? [2, 300, MEMBERS - 1] : [2, MEMBERS - 1]) {
+  for (const index of IS_FULL_MATRIX ? [2, 300, MEMBERS - 1] : [2, MEMBERS - 1]) {
     sendState(told.nodes[index], state)
     told.run(SETTLE_MS)
     const [one, other] = [copied.nodes[index], told.nodes[index]].map(known)

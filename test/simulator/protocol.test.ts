@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { suspicionMin } from '../../src/gossip/table/protocol-rules.ts'
-import { IS_EXTENDED } from '../support/scale.ts'
+import { IS_FULL_MATRIX } from '../support/scale.ts'
 import { type SimulatedNode, World } from '../support/simulated/simulator.ts'
 
 const LAN = { probeInterval: 1_000, suspicionMult: 4, suspicionMaxTimeoutMult: 6 }
@@ -36,7 +36,7 @@ function detectionBound(count: number): number {
 const everywhere = (nodes: readonly SimulatedNode[], holds: (node: SimulatedNode) => boolean) => () =>
   nodes.filter(({ isUp }) => isUp).every(holds)
 
-for (const count of IS_EXTENDED ? [3, 20, 60] : [3, 20]) {
+for (const count of IS_FULL_MATRIX ? [3, 20, 60] : [3, 20]) {
   test(`joins ${count} nodes, and delivers a user event to each once`, () => {
     const { world, nodes } = formed(count, count)
     world.event(nodes[1], 'deploy', '1.2.3')

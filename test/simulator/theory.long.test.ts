@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { IS_EXTENDED, SCALE, scaled } from '../support/scale.ts'
+import { IS_FULL_MATRIX, SCALE, scaled } from '../support/scale.ts'
 import { detection } from '../support/simulated/detection.ts'
 import { CONFIGURATIONS, type Configuration, interval } from '../support/simulated/lifeguard.ts'
 import { Meter, restingPool } from '../support/simulated/pool.ts'
@@ -25,7 +25,7 @@ for (const [members, loss] of [
 }
 
 test('detects a death in the period that the SWIM paper predicts', () => {
-  const kills = scaled(IS_EXTENDED ? 40 : 15)
+  const kills = scaled(IS_FULL_MATRIX ? 40 : 15)
   const { firstPeriod, swimPeriod, silent, suspicion, allFailed, falsePositives } = detection({
     seed: 7,
     members: 32,
@@ -55,7 +55,7 @@ test('sends two packets per second and member at rest', () => {
   }
 })
 
-if (IS_EXTENDED) {
+if (IS_FULL_MATRIX) {
   // Some members can neither send nor receive for longer than SWIM's suspicion of 9 s, again and again.
   test('avoids false failures with Lifeguard, compared with SWIM', () => {
     const anomalies = { concurrent: 12, lasting: 12_300, pausing: 64, length: 40_000 }

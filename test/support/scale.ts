@@ -2,7 +2,7 @@
 import type { Threads } from 'folkmoot'
 
 /** True in `npm run stress -- --only matrices`, which runs each test with all its variants. */
-export const IS_EXTENDED: boolean = process.env.EXTENDED === 'true'
+export const IS_FULL_MATRIX: boolean = process.env.FULL_MATRIX === 'true'
 
 /** True in `.ci/run`, where a missing program fails a test instead of skipping it. */
 export const IS_CI: boolean = process.env.CI === 'true'
@@ -14,7 +14,7 @@ export const SEED: number = numberFrom('SEED', 1)
 export const SCALE: number = numberFrom('SCALE', 1)
 
 /** The values of `threads` for a test that is not about threads: all three only with the full matrices. */
-export const THREADS: readonly Threads[] = IS_EXTENDED ? ['per-actor', 'one', 'none'] : ['per-actor']
+export const THREADS: readonly Threads[] = IS_FULL_MATRIX ? ['per-actor', 'one', 'none'] : ['per-actor']
 
 export function scaled(count: number): number {
   return Math.max(1, Math.round(count * SCALE))

@@ -8,7 +8,7 @@ import { before, describe, test } from 'node:test'
 import { goJson } from '../../../src/agent/go/text.ts'
 import { eventually } from '../../support/eventually.ts'
 import { type Ran, RPC_TOKEN, SerfAgent, withoutSerf } from '../../support/processes/serf-agent.ts'
-import { IS_EXTENDED } from '../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../support/scale.ts'
 import { suiteScope } from '../../support/suite-scope.ts'
 import { folkmoot, folkmootAt } from '../cli/in-process.ts'
 import { startPeer } from './peer.ts'
@@ -222,7 +222,7 @@ test('TestKeysCommandRun_InstallKey, _UseKey, _UseKeyFailure, _RemoveKey, _Remov
 describe('monitor', { skip: withoutSerf }, () => {
   for (const agentKind of ['folkmoot', 'serf'] as const) {
     for (const cli of ['folkmoot', 'serf'] as const) {
-      if (cli === agentKind && !IS_EXTENDED) continue
+      if (cli === agentKind && !IS_FULL_MATRIX) continue
       test(`monitors an ${agentKind} agent with the ${cli} command line until it ends`, async (t) => {
         const agent = await SerfAgent.run(t, { program: agentKind, name: 'n1' })
         const monitors = [await agent.monitor(t, cli), await agent.monitor(t, cli, '-log-level=DEBUG')]

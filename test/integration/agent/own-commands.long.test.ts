@@ -17,7 +17,7 @@ import {
   SerfAgent,
   withoutSerf,
 } from '../../support/processes/serf-agent.ts'
-import { IS_EXTENDED } from '../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../support/scale.ts'
 import { withoutProgram } from '../../support/tools.ts'
 import { folkmootAt } from '../cli/in-process.ts'
 import { startPeer } from './peer.ts'
@@ -166,7 +166,11 @@ describe('beyond the original', { concurrency: 2 }, () => {
   test('rotates the keys of a mixed cluster', {
     skip,
   }, async (t) => {
-    const agents = await pool(t, ['folkmoot', IS_EXTENDED ? 'folkmoot' : 'serf', 'serf'], [`-encrypt=${KEY}`])
+    const agents = await pool(
+      t,
+      ['folkmoot', IS_FULL_MATRIX ? 'folkmoot' : 'serf', 'serf'],
+      [`-encrypt=${KEY}`],
+    )
     const [one, , real] = agents
     const keysAt = async (agent: SerfAgent) =>
       [...(await agent.command('serf', 'keys', '-list')).stdout.matchAll(/(\S+=) +\[(\d+)\/(\d+)\]/g)].map(
@@ -277,7 +281,7 @@ describe('beyond the original', { concurrency: 2 }, () => {
       ['n2', 'serf', 'folkmoot'],
       ['n3', 'folkmoot', 'serf'],
     ]
-    if (IS_EXTENDED) lives.push(['n4', 'folkmoot', 'folkmoot'])
+    if (IS_FULL_MATRIX) lives.push(['n4', 'folkmoot', 'folkmoot'])
     await Promise.all(
       lives.map(async ([name, before, after]) => {
         const args = [`-snapshot=${join(folder, name)}`]

@@ -11,7 +11,7 @@ import { eventually } from '../../support/eventually.ts'
 import { temporaryFolder } from '../../support/local.ts'
 import { freshIp } from '../../support/networks/addresses.ts'
 import { type Program, RPC_TOKEN, SerfAgent, withoutSerf } from '../../support/processes/serf-agent.ts'
-import { IS_EXTENDED } from '../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../support/scale.ts'
 import { folkmootAt } from '../cli/in-process.ts'
 
 const KEY = 'T9jncgl9mbLus+baTTa7q7nPSUrXwbDi2dhbtqir37s='
@@ -134,7 +134,7 @@ describe('beside a real agent', { concurrency: 2 }, () => {
     [{ leave_on_terminate: true }, ['SIGTERM']],
   ]
   // The second signal must come within the second that a leave takes, which needs an idle machine.
-  if (IS_EXTENDED) for (const second of SECOND_SIGNALS) ENDINGS.push([{}, ['SIGINT', second]])
+  if (IS_FULL_MATRIX) for (const second of SECOND_SIGNALS) ENDINGS.push([{}, ['SIGINT', second]])
   for (const [settings, signals] of ENDINGS) {
     test(`handles ${signals} in the same way with ${JSON.stringify(settings)}`, { skip }, async (t) => {
       const [ours, real] = await both(async (kind, directory) => {

@@ -15,7 +15,7 @@ import {
   SerfAgent,
   withoutSerf,
 } from '../../support/processes/serf-agent.ts'
-import { IS_EXTENDED } from '../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../support/scale.ts'
 import { suiteScope } from '../../support/suite-scope.ts'
 import { inAnyOrder } from '../../support/transcripts.ts'
 import { folkmoot, folkmootAt } from '../cli/in-process.ts'
@@ -48,7 +48,7 @@ function withoutHelp(text: string): string {
 
 /** Only a release starts a process for each of Folkmoot's commands. */
 function commandAt(agent: SerfAgent, cli: Program, command: string, ...args: string[]): Promise<Ran> {
-  return cli === 'folkmoot' && !IS_EXTENDED
+  return cli === 'folkmoot' && !IS_FULL_MATRIX
     ? folkmootAt(agent, command, ...args)
     : agent.command(cli, command, ...args)
 }
@@ -264,7 +264,7 @@ test('prints the same version, keys, help and errors without an agent', {
       .map((command) => [command, '-h']),
   ]
   for (const words of lines) {
-    const isInProcess = !IS_EXTENDED && words[1] === '-h' && !['agent', 'nonsense'].includes(words[0])
+    const isInProcess = !IS_FULL_MATRIX && words[1] === '-h' && !['agent', 'nonsense'].includes(words[0])
     const [ours, real] = await Promise.all([
       isInProcess ? folkmoot(...words) : run('folkmoot', words),
       run('serf', words),

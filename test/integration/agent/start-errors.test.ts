@@ -9,7 +9,7 @@ import { describe, test } from 'node:test'
 import { temporaryFolder } from '../../support/local.ts'
 import { freePort, freshIp } from '../../support/networks/addresses.ts'
 import { type Program, run, withoutSerf } from '../../support/processes/serf-agent.ts'
-import { IS_EXTENDED } from '../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../support/scale.ts'
 
 const KEY = 'T9jncgl9mbLus+baTTa7q7nPSUrXwbDi2dhbtqir37s='
 const folder = temporaryFolder('folkmoot-starts-')
@@ -98,6 +98,6 @@ async function failsAlike(args: readonly string[]): Promise<void> {
 
 describe('starts that fail', { skip: withoutSerf }, () => {
   for (const [name, args] of NAMED) test(`${name}: as with a Serf agent`, () => failsAlike(args))
-  for (const args of [...FAILURES, ...(IS_EXTENDED ? RELEASE_FAILURES : [])])
+  for (const args of [...FAILURES, ...(IS_FULL_MATRIX ? RELEASE_FAILURES : [])])
     test(`fails like Serf with ${args.join(' ').replaceAll(folder, '')}`, () => failsAlike(args))
 })

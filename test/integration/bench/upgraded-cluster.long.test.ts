@@ -7,12 +7,12 @@ import { test } from 'node:test'
 import { hasFirewall } from '../../support/large/firewall.ts'
 import { runTrial } from '../../support/large/trial.ts'
 import { PREVIOUS_RELEASE, releasedFolder, withoutReleased } from '../../support/released.ts'
-import { IS_CI, IS_EXTENDED } from '../../support/scale.ts'
+import { IS_CI, IS_FULL_MATRIX } from '../../support/scale.ts'
 
 // The bundle may be stale.
 process.env.FOLKMOOT_LIBRARY = import.meta.resolve('folkmoot')
 
-const MEMBERS = IS_EXTENDED ? 80 : 16
+const MEMBERS = IS_FULL_MATRIX ? 80 : 16
 const skip = withoutReleased || (!hasFirewall() && !IS_CI && 'needs root and nft')
 
 test(`forms and heals a cluster of ${MEMBERS} members with ${PREVIOUS_RELEASE}`, { skip }, async (t) => {
@@ -33,7 +33,7 @@ test(`forms and heals a cluster of ${MEMBERS} members with ${PREVIOUS_RELEASE}`,
     t.diagnostic(`${scenario}: ${JSON.stringify(result)}`)
     await t.test(`lists all members after the ${scenario}`, () => assert.equal(result?.missing, 0))
     // Beside other tests, a process can get no CPU time for longer than a suspicion lasts.
-    if (!IS_EXTENDED) continue
+    if (!IS_FULL_MATRIX) continue
     await t.test(`reports no healthy member in the ${scenario}`, () =>
       assert.equal(result?.falseFailures.reports.Folkmoot ?? 0, 0),
     )

@@ -15,7 +15,7 @@ import { eventually } from '../../support/eventually.ts'
 import { addressOf } from '../../support/local.ts'
 import { startMember, tolerantMember } from '../../support/members.ts'
 import { openLoop } from '../../support/overload/loops.ts'
-import { IS_EXTENDED } from '../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../support/scale.ts'
 import { localPair } from '../links/members.ts'
 import { open, withoutBrowser } from './browser.ts'
 import { rowOf, seen, serve } from './served.ts'
@@ -89,7 +89,7 @@ describe('the page', { skip: withoutBrowser }, () => {
     await two.shutdown()
     const delay = (await shown) - (await died)
     t.diagnostic(`a death was on the page ${Math.round(delay)} ms after the event`)
-    if (IS_EXTENDED) assert.ok(delay < 1_000, `${delay} ms`)
+    if (IS_FULL_MATRIX) assert.ok(delay < 1_000, `${delay} ms`)
     await page
       .getByRole('listitem')
       .filter({ hasText: /^\S+ ?two failed · suspected by (one|three)/ })
@@ -338,7 +338,7 @@ describe('the page', { skip: withoutBrowser }, () => {
       globalThis.frames = []
       const measure = (last) => requestAnimationFrame((now) => { frames.push(now - last); measure(now) })
       measure(performance.now())`)
-    const failures = IS_EXTENDED ? 50 : 5
+    const failures = IS_FULL_MATRIX ? 50 : 5
     for (let i = 1; i <= failures; i++) {
       sim.fail(names[i * 40], names[i])
       await page.mouse.move(400, 500)
@@ -354,10 +354,10 @@ describe('the page', { skip: withoutBrowser }, () => {
     const frames = (await page.evaluate('frames')) as number[]
     const longest = Math.max(...frames)
     t.diagnostic(`5,000 members: longest of ${frames.length} frames ${Math.round(longest)} ms`)
-    if (IS_EXTENDED) assert.ok(longest < 1_000, `${longest} ms`)
+    if (IS_FULL_MATRIX) assert.ok(longest < 1_000, `${longest} ms`)
   })
 
-  if (IS_EXTENDED || process.env.SCREENSHOTS !== undefined)
+  if (IS_FULL_MATRIX || process.env.SCREENSHOTS !== undefined)
     test('looks as in the documentation', async (t) => {
       mkdirSync(screenshots, { recursive: true })
       // A rolling restart of the service `api`, during which a worker crashes.

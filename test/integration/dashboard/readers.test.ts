@@ -7,10 +7,10 @@ import { test } from 'node:test'
 import { dashboard } from 'folkmoot/dashboard'
 import { eventually } from '../../support/eventually.ts'
 import { startMember } from '../../support/members.ts'
-import { IS_EXTENDED } from '../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../support/scale.ts'
 
 const READERS = 1_000
-const EVENTS = IS_EXTENDED ? 100 : 20
+const EVENTS = IS_FULL_MATRIX ? 100 : 20
 /** The pinging member runs in the same process as the readers, and must not give up on an ack. */
 const LONG_TIMEOUTS = { probeInterval: 6_000, probeTimeout: 5_000 }
 
@@ -53,5 +53,5 @@ test('a thousand readers get every event, while the member answers pings', async
   const during = await pinging
   await eventually('all events at all readers', () => received === READERS * EVENTS, { within: 60_000 })
   t.diagnostic(`median ping ${before.toFixed(2)} ms, with ${READERS} readers ${during.toFixed(2)} ms`)
-  if (IS_EXTENDED) assert.ok(during < before * 3 + 5, `${during} ms after ${before} ms`)
+  if (IS_FULL_MATRIX) assert.ok(during < before * 3 + 5, `${during} ms after ${before} ms`)
 })

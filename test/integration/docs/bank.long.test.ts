@@ -4,7 +4,7 @@ import { type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { SeededRandom } from '../../../src/util/random.ts'
 import { eventually } from '../../support/eventually.ts'
-import { IS_EXTENDED, SEED } from '../../support/scale.ts'
+import { IS_FULL_MATRIX, SEED } from '../../support/scale.ts'
 import { PostgresServer, sql, WITHOUT_POSTGRES } from '../../support/servers/postgres-server.ts'
 import { edit } from './deploys/application.ts'
 import { type Instance, repeatDuring, startInstances, skip as withoutLinux } from './examples/instances.ts'
@@ -62,7 +62,7 @@ class Bank {
 
   static async open(t: TestContext, recipe: string, count: number): Promise<Bank> {
     const database = await PostgresServer.start(t)
-    const options = { code: recipe + SERVICE, count, hasBystanders: IS_EXTENDED }
+    const options = { code: recipe + SERVICE, count, hasBystanders: IS_FULL_MATRIX }
     const instances = await startInstances(t, 'bank', { ...options, env: { DATABASE_URL: database.url() } })
     const bank = new Bank(instances, database)
     for (const to of WALLETS) await eventually('the deposit', () => bank.#post('/deposit', { to }))

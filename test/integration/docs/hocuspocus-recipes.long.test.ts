@@ -7,7 +7,7 @@ import { HocuspocusProvider, HocuspocusProviderWebsocket } from '@hocuspocus/pro
 import WebSocket from 'ws'
 import * as Y from 'yjs'
 import { eventually } from '../../support/eventually.ts'
-import { IS_EXTENDED } from '../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../support/scale.ts'
 import { PostgresServer, sql, WITHOUT_POSTGRES } from '../../support/servers/postgres-server.ts'
 import {
   assertQuiet,
@@ -34,7 +34,7 @@ function startService(t: TestContext, database: PostgresServer, count: number): 
   return startInstances(t, 'hocuspocus', {
     count,
     access: { encryptionKeys: [FOLKMOOT_KEY] },
-    hasBystanders: IS_EXTENDED,
+    hasBystanders: IS_FULL_MATRIX,
     env: { FOLKMOOT_KEY, EDITOR_TOKEN, DATABASE_URL: database.url() },
   })
 }

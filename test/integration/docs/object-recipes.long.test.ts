@@ -5,7 +5,7 @@ import { type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { eventually } from '../../support/eventually.ts'
 import { programFolder } from '../../support/local.ts'
-import { IS_EXTENDED } from '../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../support/scale.ts'
 import { PostgresServer, sql, WITHOUT_POSTGRES } from '../../support/servers/postgres-server.ts'
 import { assertQuiet, type Instance, rollingRestart, skip, startInstances } from './examples/instances.ts'
 import { writeRecipes } from './programs.ts'
@@ -37,7 +37,7 @@ function startService(t: TestContext, file: string, program: string, count: numb
     code,
     count,
     access,
-    hasBystanders: IS_EXTENDED,
+    hasBystanders: IS_FULL_MATRIX,
     env: { FOLKMOOT_KEY, ...env },
   })
 }
@@ -134,7 +134,7 @@ test('the limiter refuses no new key in a flood, and keeps refusing a key at its
   assert.equal(await call(Array(4).fill('민수')), '1110')
 
   // In an extended run, more keys than `maxObjects`. Then more than the bucket of that user has room for.
-  const flood = Array.from({ length: IS_EXTENDED ? 101_000 : 2_000 }, (_, i) => `key ${i}`)
+  const flood = Array.from({ length: IS_FULL_MATRIX ? 101_000 : 2_000 }, (_, i) => `key ${i}`)
   const bucketOf = (key: string) => hash('sha256', key, 'base64url').slice(0, 2)
   const bucket = bucketOf('민수')
   const neighbors: string[] = []

@@ -7,7 +7,7 @@ import { eventually } from '../../support/eventually.ts'
 import { DETECTING } from '../../support/local.ts'
 import { tolerantMember } from '../../support/members.ts'
 import { FLOODED } from '../../support/processes/messaging-process.ts'
-import { IS_EXTENDED } from '../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../support/scale.ts'
 import { ENCRYPTIONS, PATIENT, remoteMember } from './members.ts'
 
 const MIB = 2 ** 20
@@ -19,7 +19,7 @@ const MAX_GROWTH_MIB = 48
 const RELEASE_BLOCK_MS = 15_000
 
 for (const [encryption, keys] of Object.entries(ENCRYPTIONS)) {
-  if (encryption === 'without keys' && !IS_EXTENDED) continue
+  if (encryption === 'without keys' && !IS_FULL_MATRIX) continue
   describe(encryption, () => {
     test('rejects the pending requests of a killed receiver', async (t) => {
       const caller = await tolerantMember(t, { nodeName: 'caller', ...keys })
@@ -88,7 +88,7 @@ for (const [encryption, keys] of Object.entries(ENCRYPTIONS)) {
     })
 
     test('keeps a blocked receiver alive, bounds the memory of its sender, and reports the loss', async (t) => {
-      const options = { ...keys, ...(IS_EXTENDED && DETECTING) }
+      const options = { ...keys, ...(IS_FULL_MATRIX && DETECTING) }
       const observer = await tolerantMember(t, { nodeName: 'observer', ...options, threads: 'one' })
       const receiver = await remoteMember(t, observer, 'receiver', { ...options, tags: FLOODED })
       const sender = await remoteMember(t, observer, 'sender', { ...options, threads: 'one' })
@@ -96,7 +96,7 @@ for (const [encryption, keys] of Object.entries(ENCRYPTIONS)) {
       const before = await sender.call('heldBytes')
 
       const unblock = await receiver.block()
-      await Promise.all([sender.call('flood', MIB, FLOOD_MIB), sleep(IS_EXTENDED ? RELEASE_BLOCK_MS : 0)])
+      await Promise.all([sender.call('flood', MIB, FLOOD_MIB), sleep(IS_FULL_MATRIX ? RELEASE_BLOCK_MS : 0)])
       const growth = ((await sender.call('heldBytes')) - before) / MIB
       assert.ok(growth < MAX_GROWTH_MIB, `the sender holds ${growth} MiB more`)
       await eventually('the receiver acks a ping', () => observer.ping('receiver').catch(() => false))

@@ -10,7 +10,7 @@ import { freePort, freshIp } from '../../support/networks/addresses.ts'
 import { startBroker } from '../../support/processes/brokers.ts'
 import { freeze, kill } from '../../support/processes/child-process.ts'
 import { shareFolder } from '../../support/processes/sharing-process.ts'
-import { IS_EXTENDED } from '../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../support/scale.ts'
 import { withoutRedis } from './local-servers.ts'
 import { connect, startServer, type TestServer, usersSeenBy } from './servers.ts'
 
@@ -73,7 +73,7 @@ test('logs and emits messages-lost beyond the limit of the backlog', async (t) =
   assert.match(String(await bob.call('log')), /socket.io: messages from ann may have been lost/)
 })
 
-for (const kind of IS_EXTENDED ? ['Folkmoot', 'Redis'] : ['Folkmoot']) {
+for (const kind of IS_FULL_MATRIX ? ['Folkmoot', 'Redis'] : ['Folkmoot']) {
   test(`${kind}: a burst of broadcasts arrives whole`, {
     skip: kind === 'Redis' && withoutRedis,
   }, async (t) => {
@@ -87,7 +87,7 @@ for (const kind of IS_EXTENDED ? ['Folkmoot', 'Redis'] : ['Folkmoot']) {
     )
     await eventually('two servers', async () => (await ann.call('serverCount')) === 2)
     const client = await connect(t, bob.url, 'bob')
-    const count = IS_EXTENDED ? 200_000 : 20_000
+    const count = IS_FULL_MATRIX ? 200_000 : 20_000
     await ann.call('burst', count, 200e6 / count, 'bob')
     const expected = Array.from({ length: count / 100 }, (_, i) => i * 100)
     assert.deepEqual(await client.newsBefore('end'), expected)

@@ -16,7 +16,7 @@ import {
 } from '../../support/networks/virtual-network.ts'
 import { Calls, freeze, kill, killAtExit } from '../../support/processes/child-process.ts'
 import { PREVIOUS_RELEASE, withoutReleased } from '../../support/released.ts'
-import { IS_EXTENDED } from '../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../support/scale.ts'
 import type { InterruptedFunctions } from './interrupted-program.ts'
 import type { Version } from './library.ts'
 import { withoutRedis } from './local-servers.ts'
@@ -128,7 +128,7 @@ for (const fault of ['pause', 'partition'] as const) {
     assert.deepEqual(await harmOf(t, 'Redis', fault), NO_HARM)
   })
 
-  if (IS_EXTENDED)
+  if (IS_FULL_MATRIX)
     test(`reports the harm of a ${fault} with ${PREVIOUS_RELEASE}`, {
       skip: withoutNamespaces || withoutReleased,
     }, async (t) => {

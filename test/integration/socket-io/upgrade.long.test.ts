@@ -8,7 +8,7 @@ import { eventually } from '../../support/eventually.ts'
 import { freePort, freshIp } from '../../support/networks/addresses.ts'
 import { shareFolder } from '../../support/processes/sharing-process.ts'
 import { PREVIOUS_RELEASE, withoutReleased } from '../../support/released.ts'
-import { IS_EXTENDED } from '../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../support/scale.ts'
 import { blocksOf } from '../docs/pages.ts'
 import { Deployment, serverCount, TIMEOUT_MS, users, withoutRedis } from './local-servers.ts'
 import { v8Parser } from './v8-parser.ts'
@@ -110,7 +110,7 @@ test('the migration from the Redis adapter works in the mixed states of three se
   )
   const { both } = await import(`data:text/javascript,${encodeURIComponent(recipe?.code ?? '')}`)
   // The shorter list has each pair of neighboring steps once.
-  for (const upgrades of IS_EXTENDED ? [0, 1, 2, 3, 4, 5, 6, 7, 8, 9] : [1, 4, 7]) {
+  for (const upgrades of IS_FULL_MATRIX ? [0, 1, 2, 3, 4, 5, 6, 7, 8, 9] : [1, 4, 7]) {
     const steps = [0, 1, 2].map((i) => Math.ceil((upgrades - i) / 3) || 0)
     await t.test(`servers at the steps ${steps}`, async (t) => {
       const deployment = new Deployment(t)

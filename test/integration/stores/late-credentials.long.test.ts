@@ -10,7 +10,7 @@ import { postgres } from 'folkmoot/postgres'
 import { eventually } from '../../support/eventually.ts'
 import { folderOf } from '../../support/local.ts'
 import { tolerantMember } from '../../support/members.ts'
-import { IS_EXTENDED } from '../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../support/scale.ts'
 import { keptLog } from '../../support/servers/fake-store.ts'
 import { assertTermsLast, hasPassed, namesOf, TTL_MS } from '../../support/servers/lost-server.ts'
 import { isDefaultVersion } from '../../support/servers/programs.ts'
@@ -19,7 +19,7 @@ import { startNode } from './consul/start-node.ts'
 import { NEW_SECRET, OLD_SECRET, STORE_KINDS, startGuarded, withoutStore } from './guarded-stores.ts'
 
 /** How late the application gets the new secret. In an extended run, that outlasts the terms. */
-const DELAY_MS = IS_EXTENDED ? 30_000 : 6_000
+const DELAY_MS = IS_FULL_MATRIX ? 30_000 : 6_000
 const REFUSED = { code: 'ERR_STORE_REFUSED' }
 const WAITING = /refused.*Waiting up to 120 s for new credentials/
 

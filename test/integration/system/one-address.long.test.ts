@@ -29,7 +29,7 @@ test('the quick tests pass with only 127.0.0.1 and without privileges', {
 
   const unprivileged = ['setpriv', '--bounding-set=-all', '--inh-caps=-all']
   const [program, ...args] = [...inNamespace(machine.namespace), ...unprivileged, process.execPath]
-  const env = { TMPDIR, CI: '', EXTENDED: '' }
+  const env = { TMPDIR, CI: '', FULL_MATRIX: '' }
   const output = await run(program, [...args, modulePath('test/tools/runner/run.ts'), ...SELECTION], {
     env,
     timeout: TIMEOUT_MS,

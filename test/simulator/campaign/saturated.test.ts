@@ -1,7 +1,7 @@
 /** Scenarios of the campaign in which the members share too little CPU time. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { IS_EXTENDED, scaled } from '../../support/scale.ts'
+import { IS_FULL_MATRIX, scaled } from '../../support/scale.ts'
 import { CALM, play, scenarioOf } from '../../support/simulated/simulator.ts'
 import { assertFewFalsePositives, POOLS, SMALL_SEEDS } from './campaigns.ts'
 
@@ -31,7 +31,7 @@ test('keeps all invariants while a saturated cluster forms, is split and heals',
 })
 
 test('keeps all invariants in random scenarios on a saturated host', () => {
-  const reports = SMALL_SEEDS.slice(0, scaled(IS_EXTENDED ? 60 : 4)).map((seed) => {
+  const reports = SMALL_SEEDS.slice(0, scaled(IS_FULL_MATRIX ? 60 : 4)).map((seed) => {
     const scenario = scenarioOf(seed, POOLS)
     return play({ ...scenario, cores: scenario.nodes * CORES_PER_MEMBER })
   })

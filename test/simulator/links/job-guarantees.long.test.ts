@@ -21,7 +21,7 @@ import {
   runningHandlers,
   unfinished,
 } from '../../support/jobs/rules.ts'
-import { IS_EXTENDED, SEED, scaled } from '../../support/scale.ts'
+import { IS_FULL_MATRIX, SEED, scaled } from '../../support/scale.ts'
 
 /** The third process is both, so it also takes its own jobs. */
 const WORKERS = ['n1', 'n2', 'n3']
@@ -212,7 +212,7 @@ async function forSeeds(
   count: number,
   play: (t: TestContext, seed: number) => Promise<void>,
 ): Promise<void> {
-  for (let seed = SEED; seed < SEED + scaled(IS_EXTENDED ? 10 * count : count); seed++)
+  for (let seed = SEED; seed < SEED + scaled(IS_FULL_MATRIX ? 10 * count : count); seed++)
     await t.test(`seed ${seed}`, (t) => play(t, seed))
 }
 

@@ -8,13 +8,13 @@ import { availableParallelism } from 'node:os'
 import { test } from 'node:test'
 import { Worker } from 'node:worker_threads'
 import { modulePath } from '../../support/checkout.ts'
-import { IS_EXTENDED, SEED, scaled } from '../../support/scale.ts'
+import { IS_FULL_MATRIX, SEED, scaled } from '../../support/scale.ts'
 import { seedRange } from '../campaign/stored-seeds.ts'
 import { EPISODE_NAMES, runLinks } from './run.ts'
 import type { ShardResult } from './shard.ts'
 import { runSharedLinks } from './shared-run.ts'
 
-const SEEDS = scaled(IS_EXTENDED ? 100 : 12)
+const SEEDS = scaled(IS_FULL_MATRIX ? 100 : 12)
 /** Each simulation slows down the later ones of its thread. */
 const SEEDS_PER_THREAD = 100
 /** A campaign without one of these would prove little. */

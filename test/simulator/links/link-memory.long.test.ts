@@ -9,13 +9,13 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { encodeFrame, FRAME } from '../../../src/links/frames/protocol.ts'
 import type { End } from '../../support/link-world.ts'
-import { IS_EXTENDED } from '../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../support/scale.ts'
 import { dial, HELLO, MiB, numbers, pair } from '../../unit/links/scene.ts'
 
 setFlagsFromString('--expose-gc')
 const collect: () => void = runInNewContext('gc')
 
-const OVERLOAD = IS_EXTENDED ? 10 : 2
+const OVERLOAD = IS_FULL_MATRIX ? 10 : 2
 
 async function retainedMiB(): Promise<number> {
   for (let i = 0; i < 2; i++) {
@@ -168,7 +168,7 @@ const LIMITS: Record<string, Limit> = {
 }
 
 for (const [name, { limitMiB, isVariant, prepare }] of Object.entries(LIMITS)) {
-  if (isVariant && !IS_EXTENDED) continue
+  if (isVariant && !IS_FULL_MATRIX) continue
   test(`retains at most twice ${limitMiB} MiB for ${name}`, async (t) => {
     const scene = await pair()
     scene.b.onLost = () => undefined

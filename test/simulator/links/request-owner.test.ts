@@ -4,7 +4,7 @@ import { type TestContext, test } from 'node:test'
 import { type Cluster, type RequestFailed, typed } from 'folkmoot'
 import { simulate } from 'folkmoot/simulator'
 import { z } from 'zod'
-import { IS_EXTENDED } from '../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../support/scale.ts'
 
 const sleep = (milliseconds: number) => new Promise((resolve) => setTimeout(resolve, milliseconds))
 const failureOf = (call: Promise<unknown>) =>
@@ -224,7 +224,7 @@ test('typed() validates the request and the response', async (t) => {
   })
 })
 
-for (let seed = 1; seed <= (IS_EXTENDED ? 50 : 2); seed++)
+for (let seed = 1; seed <= (IS_FULL_MATRIX ? 50 : 2); seed++)
   test(`runs a handler at most once through drains, kills and partitions, seed ${seed}`, async (t) => {
     const runs = new Map<string, number>()
     const results: { id: string; phase: string; error?: RequestFailed }[] = []

@@ -1,11 +1,11 @@
 /** The guarantees of objects under random episodes. planted-bugs/ proves that the rules can fail. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { IS_EXTENDED, SEED, scaled } from '../../support/scale.ts'
+import { IS_FULL_MATRIX, SEED, scaled } from '../../support/scale.ts'
 import { seedRange } from '../campaign/stored-seeds.ts'
 import { EPISODE_NAMES, runObjects } from './run.ts'
 
-const SEEDS = scaled((IS_EXTENDED ? 3 : 1) * EPISODE_NAMES.length)
+const SEEDS = scaled((IS_FULL_MATRIX ? 3 : 1) * EPISODE_NAMES.length)
 
 test(`keeps the guarantees of objects over ${SEEDS} seeds`, async (t) => {
   const sums: Record<string, number> = {}
@@ -33,8 +33,8 @@ test(`keeps the guarantees of objects over ${SEEDS} seeds`, async (t) => {
     )
 })
 
-const INSTANCES = IS_EXTENDED ? 30 : 12
+const INSTANCES = IS_FULL_MATRIX ? 30 : 12
 
 test(`keeps them among ${INSTANCES} instances`, async () => {
-  await runObjects(SEED, IS_EXTENDED ? ['deploy', 'crash', 'freeze', 'partition'] : ['deploy'], INSTANCES)
+  await runObjects(SEED, IS_FULL_MATRIX ? ['deploy', 'crash', 'freeze', 'partition'] : ['deploy'], INSTANCES)
 })

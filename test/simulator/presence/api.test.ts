@@ -5,7 +5,7 @@ import type { Cluster } from 'folkmoot'
 import { type Presence, type PresenceChange, presence } from 'folkmoot/presence'
 import { type Simulation, simulate } from 'folkmoot/simulator'
 import { z } from 'zod'
-import { IS_EXTENDED } from '../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../support/scale.ts'
 
 const TOPIC = 'folkmoot.presence/online'
 const INVALID_ARGUMENT = { code: 'ERR_INVALID_ARGUMENT' }
@@ -385,7 +385,7 @@ test('drops malformed pages and polls, and keeps working', async (t) => {
 })
 
 // It moves that much through the simulated network, which takes several seconds.
-if (IS_EXTENDED)
+if (IS_FULL_MATRIX)
   test('keeps at most 256 MiB for one process', async (t) => {
     const { sim, clusters } = await start(t, 2)
     const [pageEntries, pages] = [30, 560]

@@ -1,11 +1,11 @@
 /** The guarantees of presence under random faults. planted-bugs/ proves that the rules can fail. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { IS_EXTENDED, SEED, scaled } from '../../support/scale.ts'
+import { IS_FULL_MATRIX, SEED, scaled } from '../../support/scale.ts'
 import { seedRange } from '../campaign/stored-seeds.ts'
 import { FAULT_NAMES, runPresence } from './run.ts'
 
-const SEEDS = scaled(IS_EXTENDED ? 100 : 10)
+const SEEDS = scaled(IS_FULL_MATRIX ? 100 : 10)
 
 test(`keeps the guarantees of presence over ${SEEDS} seeds`, async (t) => {
   const sums: Record<string, number> = {}

@@ -1,11 +1,11 @@
 /** Each client gets each broadcast once and in order, or is disconnected. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { IS_EXTENDED, SEED, scaled } from '../../support/scale.ts'
+import { IS_FULL_MATRIX, SEED, scaled } from '../../support/scale.ts'
 import { seedRange } from '../campaign/stored-seeds.ts'
 import { FAULT_NAMES, runServers } from './run.ts'
 
-const SEEDS = scaled(IS_EXTENDED ? 100 : 6)
+const SEEDS = scaled(IS_FULL_MATRIX ? 100 : 6)
 
 test(`keeps the guarantees of the adapter over ${SEEDS} seeds`, async (t) => {
   const sums: Record<string, number> = {}

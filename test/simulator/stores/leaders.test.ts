@@ -4,10 +4,10 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { IS_EXTENDED, SEED, scaled } from '../../support/scale.ts'
+import { IS_FULL_MATRIX, SEED, scaled } from '../../support/scale.ts'
 import { playLeads } from './campaign.ts'
 
-const SEEDS = scaled(IS_EXTENDED ? 200 : 40)
+const SEEDS = scaled(IS_FULL_MATRIX ? 200 : 40)
 
 test(`one member leads at a time, over ${SEEDS} seeds`, async () => {
   const { sums, failures } = await playLeads((SEED - 1) * SEEDS + 1, SEED * SEEDS)

@@ -56,7 +56,7 @@ async function playSeeds(pool: StressPool): Promise<void> {
 
 async function playMatrices(pool: StressPool): Promise<void> {
   const args = [RUNNER, '--stage', 'quick,standard,long']
-  await check(pool, { aim: 'each test passes with all its variants', args, env: { EXTENDED: 'true' } })
+  await check(pool, { aim: 'each test passes with all its variants', args, env: { FULL_MATRIX: 'true' } })
 }
 
 async function playNodeLines(pool: StressPool): Promise<void> {

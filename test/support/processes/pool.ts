@@ -7,7 +7,7 @@ import { eventually } from '../eventually.ts'
 import { addressOf } from '../local.ts'
 import { startMember } from '../members.ts'
 import { freshIp } from '../networks/addresses.ts'
-import { IS_EXTENDED } from '../scale.ts'
+import { IS_FULL_MATRIX } from '../scale.ts'
 import { SerfAgent, type SerfMember, withoutSerf } from './serf-agent.ts'
 
 export { addressOf }
@@ -21,7 +21,7 @@ export const PROTOCOL = { min: 2, max: 5, version: 5 }
 export const WITH_SERF = { concurrency: 2, skip: withoutSerf }
 
 /** Threads do not change what is on the wire, so only a release tests both placements. */
-export const PLACEMENTS: readonly ('per-actor' | 'none')[] = IS_EXTENDED ? ['per-actor', 'none'] : ['none']
+export const PLACEMENTS: readonly ('per-actor' | 'none')[] = IS_FULL_MATRIX ? ['per-actor', 'none'] : ['none']
 
 /** For a light member that must detect a failure: the default of the profile `lan`. */
 export const DETECTING = { suspicionMult: 4 } as const

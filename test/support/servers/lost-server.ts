@@ -5,7 +5,7 @@ import type { TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Leading, Term } from 'folkmoot/etcd'
 import { eventually } from '../eventually.ts'
-import { IS_EXTENDED } from '../scale.ts'
+import { IS_FULL_MATRIX } from '../scale.ts'
 import type { Scope } from './programs.ts'
 
 /** The default of etcd, and the minimum of Consul. */
@@ -67,9 +67,9 @@ export async function testLostServer(t: TestContext, servers: ThreeServers): Pro
   await eventually('all terms have begun', () => terms.length === 100)
 
   servers.silence()
-  const hasOutlastedTtl = hasPassed(IS_EXTENDED ? 45_000 : 1.2 * TTL_MS)
+  const hasOutlastedTtl = hasPassed(IS_FULL_MATRIX ? 45_000 : 1.2 * TTL_MS)
   // A burst of 100 writes needs CPU time that a test beside others may not get.
-  const writers = IS_EXTENDED ? terms : terms.slice(0, 10)
+  const writers = IS_FULL_MATRIX ? terms : terms.slice(0, 10)
   const writes = Promise.allSettled(writers.map(({ write }, n) => write({ [`key-${n}`]: 'written' })))
   await held.resign()
 

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Leading, Term } from 'folkmoot/etcd'
 import { eventually } from '../eventually.ts'
 import { tolerantMember } from '../members.ts'
-import { IS_EXTENDED } from '../scale.ts'
+import { IS_FULL_MATRIX } from '../scale.ts'
 import { assertTermsLast, campaign, hasPassed, namesOf, TTL_MS } from './lost-server.ts'
 import { relayTo } from './relay.ts'
 import { startRelayThread } from './relay-thread.ts'
@@ -15,7 +15,7 @@ import { startRelayThread } from './relay-thread.ts'
  * Beside other tests, a process may not get the CPU time for 90 renewals a second. So the `ttl` and all
  * delays are longer by this factor, which keeps the number of requests in flight.
  */
-const STRETCH = IS_EXTENDED ? 1 : 3
+const STRETCH = IS_FULL_MATRIX ? 1 : 3
 const ttl = STRETCH * TTL_MS
 const [WRITE_MS, RESPONSE_MS, CHECKPOINT_INTERVAL_MS] = [1_500, 500, 2_000].map((ms) => STRETCH * ms)
 const PATIENT = { within: 90_000 }
@@ -71,7 +71,7 @@ export function testSlowStore({ start, connect, write }: SlowStore): void {
     await resign()
   })
 
-  for (const responseMs of IS_EXTENDED ? [0, RESPONSE_MS] : [0])
+  for (const responseMs of IS_FULL_MATRIX ? [0, RESPONSE_MS] : [0])
     test(`a standby for 300 names reads little, and it and the leader drain, with a delay of ${responseMs} ms`, async (t) => {
       const url = await start(t)
       const names = namesOf(300).map((name) => `standby-${responseMs}/${name}`)
@@ -90,7 +90,7 @@ export function testSlowStore({ start, connect, write }: SlowStore): void {
       await eventually('all terms have begun', () => leader.terms.length === names.length, PATIENT)
       const startedAt = performance.now()
       const standby = await compete('standby')
-      const hasWaited = hasPassed(IS_EXTENDED ? 14_000 : 2_000)
+      const hasWaited = hasPassed(IS_FULL_MATRIX ? 14_000 : 2_000)
       await assertTermsLast(leader.terms, () => hasWaited() && standby.relay.responseBytes > 0)
       const [bytes, seconds] = [standby.relay.responseBytes, (performance.now() - startedAt) / 1_000]
       t.diagnostic(`${bytes} bytes in ${seconds.toFixed(1)} s`)

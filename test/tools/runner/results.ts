@@ -1,12 +1,12 @@
 /** The results of batches: their file, which collects the steps of a run, and their summary. */
 import { appendFileSync, existsSync, readFileSync } from 'node:fs'
-import { IS_EXTENDED, SEED } from '../../support/scale.ts'
+import { IS_FULL_MATRIX, SEED } from '../../support/scale.ts'
 import { isTooCostly } from './stages.ts'
 
 const MAX_LISTED_FILES = 10
 
 /** What distinguishes two runs of the same file. */
-export const FORM = `Node.js ${process.versions.node}, seed ${SEED}${IS_EXTENDED ? ', full matrix' : ''}`
+export const FORM = `Node.js ${process.versions.node}, seed ${SEED}${IS_FULL_MATRIX ? ', full matrix' : ''}`
 
 export interface Result {
   name: string
@@ -51,7 +51,7 @@ export function printSummary(results: readonly Result[]): void {
   const costs = results.flatMap(({ cpuSeconds }) => Object.entries(cpuSeconds)).sort((a, b) => b[1] - a[1])
   console.log(`\nCPU time: ${sum(costs.map(([, seconds]) => seconds)).toFixed(0)} s. The costliest files:`)
   printCosts(costs.slice(0, MAX_LISTED_FILES))
-  const tooCostly = IS_EXTENDED ? [] : costs.filter(([file, seconds]) => isTooCostly(file, seconds))
+  const tooCostly = IS_FULL_MATRIX ? [] : costs.filter(([file, seconds]) => isTooCostly(file, seconds))
   if (tooCostly.length > 0) console.log('Too costly for each push. Consider the suffix .long.test.ts:')
   printCosts(tooCostly)
   const countFiles = (onBundle: boolean): number =>

@@ -13,7 +13,7 @@ import { compress } from '../../../../src/wire/framing/lzw.ts'
 import { wrapCompressed } from '../../../../src/wire/framing/packet.ts'
 import { ask, assertAnswersPing, type Endpoint, until } from '../../../support/malformed-input.ts'
 import { startMember } from '../../../support/members.ts'
-import { IS_EXTENDED } from '../../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../../support/scale.ts'
 import { fromHex } from '../../../support/vectors.ts'
 
 const MEBIBYTE = 1024 * 1024
@@ -107,7 +107,7 @@ function idle({ address, port }: Endpoint, from: string, all: Set<Socket>): Prom
   })
 }
 
-const WAVES = IS_EXTENDED ? 50 : 20
+const WAVES = IS_FULL_MATRIX ? 50 : 20
 
 test(`accepts a join beside ${WAVES * 200} silent connections`, async (t) => {
   const cluster = await member(t, 'alpha', 10_000)

@@ -8,7 +8,7 @@ import { once } from 'node:events'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { cycles } from '../../../support/cycles.ts'
-import { IS_EXTENDED, scaled } from '../../../support/scale.ts'
+import { IS_FULL_MATRIX, scaled } from '../../../support/scale.ts'
 
 /** Runs a program until it ends by itself. */
 async function ended(script: string, ...args: string[]): Promise<{ code: number | null; output: string }> {
@@ -37,7 +37,7 @@ const MIN_CYCLES_FOR_LEAK = 1_000
 // The program fails by itself if the port stays taken or a handle stays open.
 for (const threads of ['none', 'one', 'per-actor']) {
   for (const ending of ['leave', 'shutdown'] as const) {
-    const count = scaled((IS_EXTENDED ? 25 : 4) * (threads === 'none' ? 4 : 1))
+    const count = scaled((IS_FULL_MATRIX ? 25 : 4) * (threads === 'none' ? 4 : 1))
     test(`frees its port after ${count} rounds of create() and ${ending}() (threads: ${threads})`, async () => {
       const { heapGrowth } = await cycles(threads, count, ending)
       if (count >= MIN_CYCLES_FOR_LEAK) assert.ok(heapGrowth < count * MAX_LEAK_MIB, `${heapGrowth} MiB more`)

@@ -8,7 +8,7 @@ import { pathToFileURL } from 'node:url'
 import type { Page } from 'playwright-core'
 import { eventually } from '../../../support/eventually.ts'
 import { freshIp } from '../../../support/networks/addresses.ts'
-import { IS_EXTENDED } from '../../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../../support/scale.ts'
 import { PostgresServer, sql, WITHOUT_POSTGRES } from '../../../support/servers/postgres-server.ts'
 import { open, withoutBrowser } from '../../dashboard/browser.ts'
 import { root } from '../pages.ts'
@@ -32,7 +32,7 @@ interface Auction {
 }
 
 const startAuction = (t: TestContext, env = {}) =>
-  startInstances(t, 'auction', { count: 2, hasBystanders: IS_EXTENDED, env })
+  startInstances(t, 'auction', { count: 2, hasBystanders: IS_FULL_MATRIX, env })
 
 async function post({ url }: Instance, path: string, body: unknown): Promise<[number, unknown]> {
   const response = await fetch(`${url}/auctions/${path}`, { method: 'POST', body: JSON.stringify(body) })

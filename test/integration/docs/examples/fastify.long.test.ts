@@ -7,13 +7,13 @@ import { pathToFileURL } from 'node:url'
 import { eventually } from '../../../support/eventually.ts'
 import { addressOf } from '../../../support/local.ts'
 import { releasedFolder, withoutReleased } from '../../../support/released.ts'
-import { IS_EXTENDED } from '../../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../../support/scale.ts'
 import { PostgresServer, WITHOUT_POSTGRES } from '../../../support/servers/postgres-server.ts'
 import { startLocal } from '../../workers/share/local-members.ts'
 import { http, type Instance, put, rollingRestart, skip } from './instances.ts'
 import { FOLKMOOT_KEY, onLoopback, recipe, start, startProduction } from './programs.ts'
 
-const ROLLING_RESTARTS = IS_EXTENDED ? 5 : 1
+const ROLLING_RESTARTS = IS_FULL_MATRIX ? 5 : 1
 const USERS = 20
 const SETTINGS = { ENVIRONMENT: 'production', FOLKMOOT_KEY }
 const code = recipe('fastify.mjs')

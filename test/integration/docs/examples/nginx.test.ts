@@ -6,13 +6,13 @@ import { describe, type TestContext, test } from 'node:test'
 import { eventually } from '../../../support/eventually.ts'
 import { addressOf } from '../../../support/local.ts'
 import { tolerantMember } from '../../../support/members.ts'
-import { IS_EXTENDED } from '../../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../../support/scale.ts'
 import { startNginx, withoutNginx } from '../../../support/servers/nginx.ts'
 import { skip } from './instances.ts'
 import { importOf, onLoopback, recipe, start } from './programs.ts'
 
 /** A release waits for the default of 60 s. */
-const READ_TIMEOUT = IS_EXTENDED ? '' : 'proxy_read_timeout 22s;'
+const READ_TIMEOUT = IS_FULL_MATRIX ? '' : 'proxy_read_timeout 22s;'
 const WORDS = ['one', '둘', 'drei']
 
 /** Requests the URL, and returns a function that waits for a text in the body. */

@@ -9,14 +9,14 @@ import { VirtualNetwork, withoutNamespaces } from '../../../support/networks/vir
 import { MemberProcess } from '../../../support/processes/member-process.ts'
 import { SerfAgent, withoutSerf } from '../../../support/processes/serf-agent.ts'
 import { listsExactly } from '../../../support/processes/test-member.ts'
-import { IS_EXTENDED } from '../../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../../support/scale.ts'
 
 /** On an idle machine, all peers have the new address within this time. */
 const MAX_PROPAGATION_MS = 15_000
 
 // The outage is long enough for the member to be declared failed, but not to be forgotten.
 const CASES = [{ what: 'after 12 s without any', without: 12_000, failures: 2 }]
-if (IS_EXTENDED)
+if (IS_FULL_MATRIX)
   CASES.push(
     { what: 'at once', without: 0, failures: 1 },
     { what: 'after 100 s without any, when all have forgotten it', without: 100_000, failures: 1 },
@@ -50,9 +50,9 @@ describe('another address', { concurrency: 2, skip: withoutNamespaces || without
       const changedAt = performance.now()
       await Promise.all([seed, moving, ...agents].map((member) => listsExactly(member, ...all('10.9.0.77'))))
       const after = performance.now() - changedAt
-      if (IS_EXTENDED) assert.ok(after < MAX_PROPAGATION_MS, `${after} ms`)
+      if (IS_FULL_MATRIX) assert.ok(after < MAX_PROPAGATION_MS, `${after} ms`)
       // A conflict would be logged at the next message about the member.
-      await sleep(IS_EXTENDED ? 10_000 : 3_000)
+      await sleep(IS_FULL_MATRIX ? 10_000 : 3_000)
       for (const { output } of agents) {
         assert.doesNotMatch(output, /conflict/i)
         assert.ok([...output.matchAll(/EventMemberFailed: moving/g)].length <= failures, output)

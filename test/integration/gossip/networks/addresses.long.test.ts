@@ -8,7 +8,7 @@ import type { ClusterOptions } from 'folkmoot'
 import { pair, withoutNamespaces } from '../../../support/networks/virtual-network.ts'
 import { MemberProcess } from '../../../support/processes/member-process.ts'
 import { listsExactly } from '../../../support/processes/test-member.ts'
-import { IS_EXTENDED } from '../../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../../support/scale.ts'
 
 interface Case {
   what: string
@@ -140,7 +140,7 @@ async function start(t: TestContext, { ipv6, setUp, docker, options, seed }: Cas
 }
 
 describe('the advertised address', { concurrency: 2, skip: withoutNamespaces }, () => {
-  for (const one of CASES.filter(({ isVariant }) => IS_EXTENDED || !isVariant)) {
+  for (const one of CASES.filter(({ isVariant }) => IS_FULL_MATRIX || !isVariant)) {
     test(`is reachable with ${one.what}`, async (t) => {
       const members = await start(t, one)
       const wanted = one.advertised.map((ip, i) => `m${i} ${ip} alive`)

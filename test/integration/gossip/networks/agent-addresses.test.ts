@@ -6,7 +6,7 @@ import { describe, test } from 'node:test'
 import { pair, withoutNamespaces } from '../../../support/networks/virtual-network.ts'
 import { SerfAgent, withoutSerf } from '../../../support/processes/serf-agent.ts'
 import { listsExactly } from '../../../support/processes/test-member.ts'
-import { IS_EXTENDED } from '../../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../../support/scale.ts'
 
 type Case = readonly [flags: string, address: string]
 
@@ -28,7 +28,7 @@ const RELEASE_CASES: readonly Case[] = [
 ]
 
 describe('an agent reports its address', { concurrency: 2, skip: withoutNamespaces || withoutSerf }, () => {
-  for (const [flags, address] of [...CASES, ...(IS_EXTENDED ? RELEASE_CASES : [])]) {
+  for (const [flags, address] of [...CASES, ...(IS_FULL_MATRIX ? RELEASE_CASES : [])]) {
     test(`advertises ${address} ${flags === '' ? 'without flags' : `with ${flags}`}`, async (t) => {
       const [host, other] = pair(t)
       host.connect(other, 'eth0.100')

@@ -12,7 +12,7 @@ import { type Machine, VirtualNetwork, withoutNamespaces } from '../../../suppor
 import { killAtExit } from '../../../support/processes/child-process.ts'
 import { type Program, SerfAgent, withoutSerf } from '../../../support/processes/serf-agent.ts'
 import { allAlive } from '../../../support/processes/test-member.ts'
-import { IS_EXTENDED } from '../../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../../support/scale.ts'
 
 const WAIT = { within: 30_000, every: 500 }
 const skip = withoutNamespaces || withoutSerf
@@ -50,7 +50,7 @@ const PAIRS: [string, Program, Program, string[]][] = [
   ['finds a Serf agent', 'serf', 'folkmoot', []],
   ['finds a Serf agent over IPv6 only', 'serf', 'folkmoot', [IPV6_ALONE]],
 ]
-if (IS_EXTENDED)
+if (IS_FULL_MATRIX)
   PAIRS.push(
     ['TestCommandRun_mDNS', 'folkmoot', 'folkmoot', []],
     ['is found by a Serf agent over IPv6 only', 'folkmoot', 'serf', [IPV6_ALONE]],

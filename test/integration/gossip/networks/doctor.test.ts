@@ -8,7 +8,7 @@ import { eventually } from '../../../support/eventually.ts'
 import { type Machine, VirtualNetwork, withoutNamespaces } from '../../../support/networks/virtual-network.ts'
 import { type Program, SerfAgent, withoutSerf } from '../../../support/processes/serf-agent.ts'
 import { allAlive } from '../../../support/processes/test-member.ts'
-import { IS_EXTENDED } from '../../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../../support/scale.ts'
 
 const WAIT = { within: 60_000, every: 2_000 }
 const skip = withoutNamespaces || withoutSerf
@@ -43,7 +43,7 @@ async function three(t: TestContext, machines: readonly Machine[], kind: Program
 const WAYS: [string, Program, 'in' | 'out', RegExp][] = [
   ['from a real agent to us', 'serf', 'in', /^inbound UDP from it is blocked, or both directions are/],
 ]
-if (IS_EXTENDED)
+if (IS_FULL_MATRIX)
   WAYS.push([
     'from us to a real agent',
     'serf',

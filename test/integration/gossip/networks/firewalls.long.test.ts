@@ -20,7 +20,7 @@ import {
 import { MemberProcess } from '../../../support/processes/member-process.ts'
 import { SerfAgent, withoutSerf } from '../../../support/processes/serf-agent.ts'
 import { allAlive, joinAll, type TestMember } from '../../../support/processes/test-member.ts'
-import { IS_EXTENDED } from '../../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../../support/scale.ts'
 
 const WAIT = { within: 60_000, every: 500 }
 
@@ -28,7 +28,7 @@ const WAIT = { within: 60_000, every: 500 }
  * A refutation cannot pass most of these firewalls, so one late ack would end in a failure. Only a
  * release tests with the default timeouts. Elsewhere the paths show that the probes succeed.
  */
-const STAY_ALIVE: Timing = IS_EXTENDED ? 'default' : 'long'
+const STAY_ALIVE: Timing = IS_FULL_MATRIX ? 'default' : 'long'
 type Timing = 'default' | 'long'
 
 /** Waits longer than a default suspicion that another member confirms. */
@@ -145,7 +145,7 @@ describe('firewalls and loss', { concurrency: 2, skip: withoutNamespaces || with
       await paths(blocked, { [observer.name]: cause })
     })
 
-    if (isReleaseOnly && !IS_EXTENDED) continue
+    if (isReleaseOnly && !IS_FULL_MATRIX) continue
     test(`declares two members dead when no packet gets ${what}`, async (t) => {
       const scene = await assemble(t, [], 'default')
       const { network, ours, real, ourObserver, realObserver, ourBlocked, realBlocked } = scene

@@ -14,7 +14,7 @@ import {
 import { MemberProcess } from '../../../support/processes/member-process.ts'
 import { SerfAgent, withoutSerf } from '../../../support/processes/serf-agent.ts'
 import { listsExactly } from '../../../support/processes/test-member.ts'
-import { IS_EXTENDED } from '../../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../../support/scale.ts'
 
 /**
  * A second network behind the default route, in which each machine has the same address. It
@@ -29,7 +29,7 @@ function addOwnGateway(host: NetworkNamespace, network: string): void {
 describe('the routes of a machine', { concurrency: 2, skip: withoutNamespaces || withoutSerf }, () => {
   for (const [what, gateway] of [
     ['Docker Swarm, with docker_gwbridge', '172.18.0'],
-    ...(IS_EXTENDED ? [['virtual machines behind NAT', '10.0.2']] : []),
+    ...(IS_FULL_MATRIX ? [['virtual machines behind NAT', '10.0.2']] : []),
   ])
     test(`lead to the seeds, and not to the internet: ${what}`, async (t) => {
       const network = new VirtualNetwork(t, '10.0.3')

@@ -11,13 +11,13 @@ import { type Machine, VirtualNetwork, withoutNamespaces } from '../../../suppor
 import { type Program, SerfAgent, withoutSerf } from '../../../support/processes/serf-agent.ts'
 import { allAlive } from '../../../support/processes/test-member.ts'
 import { releasedFolder, withoutReleased } from '../../../support/released.ts'
-import { IS_EXTENDED } from '../../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../../support/scale.ts'
 
 const skip = withoutNamespaces || withoutSerf || withoutReleased
 /**
  * Time for several rounds of gossip, in which messages of older members about newer ones spread.
  */
-const SPREAD_MS = IS_EXTENDED ? 5_000 : 2_000
+const SPREAD_MS = IS_FULL_MATRIX ? 5_000 : 2_000
 
 function previous(): Program {
   return { path: join(releasedFolder(), 'lib/folkmoot.js') }

@@ -8,11 +8,11 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { freshIp } from '../../../support/networks/addresses.ts'
 import { addressOf, lightMember, listed, memberEvents } from '../../../support/processes/pool.ts'
 import { SerfAgent, withoutSerf } from '../../../support/processes/serf-agent.ts'
-import { IS_EXTENDED, scaled } from '../../../support/scale.ts'
+import { IS_FULL_MATRIX, scaled } from '../../../support/scale.ts'
 
-const RESTARTS = scaled(IS_EXTENDED ? 10 : 2)
+const RESTARTS = scaled(IS_FULL_MATRIX ? 10 : 2)
 /** Milliseconds without the agent. After three seconds of refusals it would be declared dead. */
-const AWAY = IS_EXTENDED ? 2_000 : 1_000
+const AWAY = IS_FULL_MATRIX ? 2_000 : 1_000
 /**
  * Milliseconds after which it is certain that an agent holds no connection by which it is watched.
  * Until then its refusals are no evidence.

@@ -16,7 +16,7 @@ import { type Fault, type Faults, plant } from '../../../support/faults/faults.t
 import { folderOf } from '../../../support/local.ts'
 import { addressOf, REPEATING, threadedMember } from '../../../support/processes/pool.ts'
 import { SerfAgent, withoutSerf } from '../../../support/processes/serf-agent.ts'
-import { IS_EXTENDED } from '../../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../../support/scale.ts'
 
 const ACTORS: readonly ActorName[] = ['detector', 'gossip', 'dispatch']
 /** Little memory for each thread, so that it runs out soon. */
@@ -29,10 +29,10 @@ const ALL_CASES: Case[] = [
   { name: 'all-in-one', threads: 'one', faults: ['throw', 'exit', 'memory'] },
 ]
 /** integration/cluster/lifecycle/actor-crash.long.test.ts has each fault of each actor, without agents. */
-const CASES = IS_EXTENDED ? ALL_CASES : ALL_CASES.slice(-1)
+const CASES = IS_FULL_MATRIX ? ALL_CASES : ALL_CASES.slice(-1)
 
 /** With `lan` a restart must take less than five seconds, which needs spare CPU. */
-const AGENT_PROFILE = IS_EXTENDED ? 'lan' : 'wan'
+const AGENT_PROFILE = IS_FULL_MATRIX ? 'lan' : 'wan'
 
 interface Subject {
   cluster: Cluster

@@ -19,7 +19,7 @@ import {
 } from '../../../support/processes/pool.ts'
 import { SerfAgent } from '../../../support/processes/serf-agent.ts'
 import { WireTap } from '../../../support/processes/wire-tap.ts'
-import { IS_EXTENDED } from '../../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../../support/scale.ts'
 
 const keyOf = (bytes: 16 | 24 | 32) => randomBytes(bytes).toString('base64')
 
@@ -52,7 +52,7 @@ describe('encryption', WITH_SERF, () => {
       await eventually('the event of the agent', () => received.includes('from-them'))
 
       // Failures and leaves do not depend on the length of the key.
-      if (bytes === 32 || IS_EXTENDED) {
+      if (bytes === 32 || IS_FULL_MATRIX) {
         await two.kill()
         await listed(member, 'two', 'failed')
         await one.sees('two', 'failed')
@@ -120,7 +120,7 @@ describe('encryption', WITH_SERF, () => {
   })
 })
 
-const NAMES = IS_EXTENDED ? ['a', 'b', 'c', 'd', 'e'] : ['a', 'b', 'c']
+const NAMES = IS_FULL_MATRIX ? ['a', 'b', 'c', 'd', 'e'] : ['a', 'b', 'c']
 
 /** Members that restart with new options, one after another, while all others watch. */
 class ChangingCluster {

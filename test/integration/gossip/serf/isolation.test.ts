@@ -17,7 +17,7 @@ import {
   twoAgents,
 } from '../../../support/processes/pool.ts'
 import { type SerfAgent, withoutSerf } from '../../../support/processes/serf-agent.ts'
-import { IS_EXTENDED, SCALE, scaled } from '../../../support/scale.ts'
+import { IS_FULL_MATRIX, SCALE, scaled } from '../../../support/scale.ts'
 
 /** The duration of each kind of work that keeps a processor busy. */
 const BUSY_MS = scaled(12_000)
@@ -69,7 +69,7 @@ describe('a busy host', { skip: withoutSerf }, () => {
   })
 
   // These keep all processors busy, so CI does not run them beside other tests.
-  for (const work of IS_EXTENDED || SCALE > 1 ? (['block', 'flood', 'chatter', 'turns'] as const) : []) {
+  for (const work of IS_FULL_MATRIX || SCALE > 1 ? (['block', 'flood', 'chatter', 'turns'] as const) : []) {
     test(`is never suspected with its own threads (work: ${work})`, async (t) => {
       const agents = await twoAgents(t)
       const hosts = await Promise.all([startHost(t, agents, 'per-actor'), startHost(t, agents, 'none')])

@@ -21,7 +21,7 @@ import {
   WITH_SERF,
 } from '../../../support/processes/pool.ts'
 import { SerfAgent } from '../../../support/processes/serf-agent.ts'
-import { IS_EXTENDED, scaled } from '../../../support/scale.ts'
+import { IS_FULL_MATRIX, scaled } from '../../../support/scale.ts'
 
 /** The events about one member except its join, which may come late. */
 function about(received: string[], name: string): string[] {
@@ -34,10 +34,10 @@ function many<Made>(count: number, make: (i: number) => Promise<Made>): Promise<
 
 /** Members and agents join all seeds, and then leave together. Returns their names. */
 async function joinAndLeave(t: TestContext, round: number, seeds: string[]): Promise<string[]> {
-  const guests = await many(IS_EXTENDED ? 8 : 4, (i) =>
+  const guests = await many(IS_FULL_MATRIX ? 8 : 4, (i) =>
     lightMember(t, { nodeName: `guest-${round}-${i}`, ...REPEATING }),
   )
-  const visitors = await many(IS_EXTENDED ? 2 : 1, (i) =>
+  const visitors = await many(IS_FULL_MATRIX ? 2 : 1, (i) =>
     SerfAgent.start(t, { name: `visitor-${round}-${i}` }),
   )
   await Promise.all([...guests, ...visitors].map((one) => one.join(seeds)))
@@ -99,7 +99,7 @@ describe('endings', WITH_SERF, () => {
     const members = await many(2, (i) => lightMember(t, { nodeName: `folk-${i}`, ...options }))
     for (const member of members) await joinAgents(member, agents)
     const received = members.map(memberEvents)
-    for (let round = 0; round < scaled(IS_EXTENDED ? 5 : 1); round++) {
+    for (let round = 0; round < scaled(IS_FULL_MATRIX ? 5 : 1); round++) {
       const names = await joinAndLeave(t, round, [
         ...agents.map(({ address }) => address),
         ...members.map(addressOf),

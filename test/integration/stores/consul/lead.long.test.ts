@@ -8,7 +8,7 @@ import { Cluster } from 'folkmoot'
 import { consul } from 'folkmoot/consul'
 import { eventually } from '../../../support/eventually.ts'
 import { freshIp } from '../../../support/networks/addresses.ts'
-import { IS_EXTENDED } from '../../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../../support/scale.ts'
 import { ConsulAgent } from '../../../support/servers/consul-server.ts'
 import { isReleasedByDrain } from '../../../support/servers/member-endings.ts'
 import { without } from '../../../support/servers/programs.ts'
@@ -16,7 +16,7 @@ import { StoreMember } from '../../../support/servers/store-member.ts'
 import { LEAD_KEY } from '../../../support/servers/store-program.ts'
 
 /** An extended run uses the default, for which the guide gives the times. */
-const TTL_MS = IS_EXTENDED ? 15_000 : 10_000
+const TTL_MS = IS_FULL_MATRIX ? 15_000 : 10_000
 
 test('any member can lead, without being a node of Consul', { skip: without('consul') }, async (t) => {
   const server = await ConsulAgent.start(t)

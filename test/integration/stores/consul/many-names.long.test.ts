@@ -7,14 +7,14 @@ import { test } from 'node:test'
 import { consul } from 'folkmoot/consul'
 import { eventually } from '../../../support/eventually.ts'
 import { startMember } from '../../../support/members.ts'
-import { IS_EXTENDED } from '../../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../../support/scale.ts'
 import { ConsulAgent } from '../../../support/servers/consul-server.ts'
 import { keptLog } from '../../../support/servers/fake-store.ts'
 import { assertTermsLast, campaign, hasPassed, namesOf } from '../../../support/servers/lost-server.ts'
 import { without } from '../../../support/servers/programs.ts'
 
 /** An extended run uses the default. Beside other tests, the start of 300 terms can take longer than that. */
-const TTL_MS = IS_EXTENDED ? 15_000 : 60_000
+const TTL_MS = IS_FULL_MATRIX ? 15_000 : 60_000
 
 /** The status of a request on a new connection, or the error. */
 function statusOf(url: string): Promise<unknown> {
@@ -42,7 +42,7 @@ test('two clients of one host compete for 300 names', { skip: without('consul') 
   await eventually('the first client leads all', () => first.terms.length === names.length)
   const second = await campaign(t, consul(cluster, { url, logger }), names, { ttl: TTL_MS })
 
-  await assertTermsLast(first.terms, hasPassed(IS_EXTENDED ? 45_000 : 3_000))
+  await assertTermsLast(first.terms, hasPassed(IS_FULL_MATRIX ? 45_000 : 3_000))
   await t.test('another program reaches Consul', async () => {
     assert.equal(await statusOf(`${url}/v1/status/leader`), 200)
   })

@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { JoinRefused } from 'folkmoot'
 import { consul } from 'folkmoot/consul'
 import { freshIp } from '../../../support/networks/addresses.ts'
-import { IS_EXTENDED } from '../../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../../support/scale.ts'
 import { ConsulAgent } from '../../../support/servers/consul-server.ts'
 import { without } from '../../../support/servers/programs.ts'
 import { StoreMember } from '../../../support/servers/store-member.ts'
@@ -53,7 +53,7 @@ describe('joining a pool of Consul', { concurrency: 2, skip: without('consul') }
   })
 
   // Consul takes about 40 s to release the name.
-  if (IS_EXTENDED)
+  if (IS_FULL_MATRIX)
     test('waits until Consul releases the name of a killed process', async (t) => {
       const server = await ConsulAgent.start(t)
       const other = await startNode(t, 'web-2')
@@ -81,14 +81,14 @@ describe('joining a pool of Consul', { concurrency: 2, skip: without('consul') }
     const server = await ConsulAgent.start(t)
     // A busy machine restarts the server too slowly for the default suspicion. With a long one,
     // only fast failure detection could report the server.
-    const options = IS_EXTENDED ? { probeInterval: 1_000, probeTimeout: 500 } : { suspicionMult: 100 }
+    const options = IS_FULL_MATRIX ? { probeInterval: 1_000, probeTimeout: 500 } : { suspicionMult: 100 }
     const members = await Promise.all(['web-1', 'web-2', 'web-3'].map((name) => startNode(t, name, options)))
     const failed: string[] = []
     for (const member of members) {
       member.on('member-failed', (event) => failed.push(...event.members.map(({ name }) => name)))
       await member.join([server.ip])
     }
-    for (let i = 0; i < (IS_EXTENDED ? 10 : 2); i++) {
+    for (let i = 0; i < (IS_FULL_MATRIX ? 10 : 2); i++) {
       for (const { name } of members.map((member) => member.localMember()))
         await server.hasHealth(name, 'passing')
       await sleep(AWAY)

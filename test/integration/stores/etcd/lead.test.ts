@@ -5,14 +5,14 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { eventually } from '../../../support/eventually.ts'
-import { IS_EXTENDED } from '../../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../../support/scale.ts'
 import { EtcdServer } from '../../../support/servers/etcd-server.ts'
 import { without } from '../../../support/servers/programs.ts'
 import { StoreMember } from '../../../support/servers/store-member.ts'
 import { LEAD_KEY } from '../../../support/servers/store-program.ts'
 
 /** An extended run uses the default, for which the guide gives the times. */
-const TTL_MS = IS_EXTENDED ? 10_000 : 4_000
+const TTL_MS = IS_FULL_MATRIX ? 10_000 : 4_000
 const WAIT = { within: 60_000 }
 
 test('one process leads at a time, whatever fails, and no write of a former term is taken', {

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { eventually } from '../../../support/eventually.ts'
-import { IS_EXTENDED } from '../../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../../support/scale.ts'
 import { PostgresServer, sql, WITHOUT_POSTGRES } from '../../../support/servers/postgres-server.ts'
 import { relayTo } from '../../../support/servers/relay.ts'
 import { StoreMember } from '../../../support/servers/store-member.ts'
@@ -13,7 +13,7 @@ import { LEAD_KEY } from '../../../support/servers/store-program.ts'
 import { MIGRATION } from './migration.ts'
 
 /** An extended run uses the default, for which the guide gives the times. */
-const TTL_MS = IS_EXTENDED ? 10_000 : 4_000
+const TTL_MS = IS_FULL_MATRIX ? 10_000 : 4_000
 
 const JUDGE = `
   CREATE TABLE written (id serial, token bigint);
@@ -22,7 +22,7 @@ const JUDGE = `
   CREATE TRIGGER record AFTER UPDATE OF data ON folkmoot_leases FOR EACH ROW EXECUTE FUNCTION record()`
 
 describe('one process leads at a time, whatever fails', { skip: WITHOUT_POSTGRES, concurrency: 2 }, () => {
-  for (const way of IS_EXTENDED ? ['directly', 'through PgBouncer'] : ['through PgBouncer'])
+  for (const way of IS_FULL_MATRIX ? ['directly', 'through PgBouncer'] : ['through PgBouncer'])
     test(way, async (t) => {
       const server = await PostgresServer.start(t)
       const ask = (text: string) => sql(server.url(), text)

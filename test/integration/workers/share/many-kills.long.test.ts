@@ -6,10 +6,10 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { eventually } from '../../../support/eventually.ts'
 import { hostAmong, peerAndShare, SharingProcess } from '../../../support/processes/sharing-process.ts'
-import { IS_EXTENDED } from '../../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../../support/scale.ts'
 
-const KILLS = IS_EXTENDED ? 50 : 5
-const PROCESSES = IS_EXTENDED ? 4 : 3
+const KILLS = IS_FULL_MATRIX ? 50 : 5
+const PROCESSES = IS_FULL_MATRIX ? 4 : 3
 
 test(`one member survives ${KILLS} kills`, async (t) => {
   const { peer: other, options } = await peerAndShare(t)

@@ -11,7 +11,7 @@ import { mainThread } from '../../../../workers/main-thread/main-thread.ts'
 import { plant, throwAtCommand } from '../../../support/faults/faults.ts'
 import { addressOf, folderOf, LOAD_TOLERANT } from '../../../support/local.ts'
 import { startMember } from '../../../support/members.ts'
-import { IS_EXTENDED } from '../../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../../support/scale.ts'
 
 /** The compiler requires a row for each command. */
 const FIELDS: { [One in Command as One['type']]: Omit<One, 'type' | 'of'> } = {
@@ -53,7 +53,7 @@ const ALL = Object.entries(FIELDS).flatMap(([type, fields]) =>
 
 /** Each crash costs the start of threads, and all commands of an actor take the same path to it. */
 function inCi(...types: CommandType[]): Command[] {
-  return IS_EXTENDED ? ALL : ALL.filter(({ type }) => types.includes(type))
+  return IS_FULL_MATRIX ? ALL : ALL.filter(({ type }) => types.includes(type))
 }
 
 interface Process {

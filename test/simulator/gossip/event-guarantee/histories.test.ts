@@ -4,10 +4,10 @@
  */
 import { test } from 'node:test'
 import { type Random, SeededRandom } from '../../../../src/util/random.ts'
-import { IS_EXTENDED, SEED, scaled } from '../../../support/scale.ts'
+import { IS_FULL_MATRIX, SEED, scaled } from '../../../support/scale.ts'
 import { type Exit, History } from './history.ts'
 
-const HISTORIES = scaled(IS_EXTENDED ? 128 : 16)
+const HISTORIES = scaled(IS_FULL_MATRIX ? 128 : 16)
 /** Histories that once failed. */
 const STORED_SEEDS = [486, 847]
 const STEPS = 6

@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { quantile } from '../../../support/report/statistics.ts'
-import { IS_EXTENDED } from '../../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../../support/scale.ts'
 import { Meter, type Pool, restingPool } from '../../../support/simulated/pool.ts'
 import { CALM, type SimulatedNode } from '../../../support/simulated/simulator.ts'
 import { utf8 } from '../../../support/text.ts'
@@ -18,7 +18,7 @@ type Options = typeof BEFORE | typeof NOW
 
 /** A figure with Serf's timing. It hardly changes, so only a release measures it again. */
 function baseline(stored: number, measure: () => number): number {
-  if (!IS_EXTENDED) return stored
+  if (!IS_FULL_MATRIX) return stored
   const measured = measure()
   console.log(`baseline: stored ${stored}, measured ${measured}`)
   return measured
@@ -66,7 +66,8 @@ test('spreads events and tags to 30 members within 30 ms', () => {
   for (const measure of [event, tags]) {
     const time = median(measure(now))
     assert.ok(time <= 30, `${time} ms`)
-    if (IS_EXTENDED) assert.ok(median(measure(pool(30, BEFORE))) > 250, 'it is as fast without extra rounds')
+    if (IS_FULL_MATRIX)
+      assert.ok(median(measure(pool(30, BEFORE))) > 250, 'it is as fast without extra rounds')
   }
 })
 
@@ -96,7 +97,7 @@ test('has the answers of 30 members to a query within 50 ms', () => {
 /** The deliveries that are missed of events that are sent while all packets are lost for a moment. */
 function missedWhileDeaf(members: number, deafFor: number): number {
   const { world, nodes } = pool(members, NOW, members + deafFor)
-  const events = IS_EXTENDED ? 80 : 20
+  const events = IS_FULL_MATRIX ? 80 : 20
   for (let i = 0; i < events; i++) {
     world.run(1_000 + world.faults.next() * 400)
     const sentAfter = world.faults.next() * deafFor
@@ -125,7 +126,7 @@ function queryTimes(
   members: number,
   loss: number,
   options: Options,
-  count = IS_EXTENDED ? 300 : 100,
+  count = IS_FULL_MATRIX ? 300 : 100,
 ): number[] {
   const { world, nodes } = pool(members, options)
   world.network.weather = { ...CALM, loss }

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type SimulatedProcess, type Simulation, simulate } from 'folkmoot/simulator'
-import { IS_EXTENDED } from '../../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../../support/scale.ts'
 
 const MAX_HEALING_MS = 5_000
-const OUTAGES_S = IS_EXTENDED ? [10, 25, 40, 55, 70, 80] : [10, 40, 80]
+const OUTAGES_S = IS_FULL_MATRIX ? [10, 25, 40, 55, 70, 80] : [10, 40, 80]
 
 type Sever = (sim: Simulation, from: SimulatedProcess, to: SimulatedProcess) => void
 
@@ -24,7 +24,7 @@ const SPLITS = [
   [4, 2],
   // Where packets are refused, this cluster takes most of the other members for crashed.
   [20, 3],
-  ...(IS_EXTENDED
+  ...(IS_FULL_MATRIX
     ? [
         [3, 2],
         [10, 2],

@@ -1,12 +1,12 @@
 /** Many joins at once, in virtual time. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { IS_EXTENDED, SEED, scaled } from '../../../support/scale.ts'
+import { IS_FULL_MATRIX, SEED, scaled } from '../../../support/scale.ts'
 import { World } from '../../../support/simulated/simulator.ts'
 import { seedRange } from '../../campaign/stored-seeds.ts'
 import { joinAtOnce, moveName, spreadUnderChurn } from './many-joins.ts'
 
-const SEEDS = seedRange(SEED, scaled(IS_EXTENDED ? 20 : 5))
+const SEEDS = seedRange(SEED, scaled(IS_FULL_MATRIX ? 20 : 5))
 
 test('joins 60 members at once within 3 s although a tenth of packets is lost', () => {
   const took = SEEDS.map((seed) => joinAtOnce(seed, 60))
@@ -22,7 +22,7 @@ test('the last member of a mass join lists all others', () => {
 })
 
 test('moves a killed member to another address within 5 s', () => {
-  for (const seed of seedRange(SEED, scaled(IS_EXTENDED ? 10 : 3))) {
+  for (const seed of seedRange(SEED, scaled(IS_FULL_MATRIX ? 10 : 3))) {
     const { took, conflicts } = moveName(seed, 12)
     assert.ok(took < 5_000, `seed ${seed}: ${took} ms`)
     assert.equal(conflicts, 0, `seed ${seed}`)

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { simulate } from 'folkmoot/simulator'
-import { IS_EXTENDED } from '../../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../../support/scale.ts'
 
 const MAX_DELAY_MS = 5_000
 
@@ -44,7 +44,7 @@ async function scene(t: TestContext, nodes: number) {
 
 for (const nodes of [3, 8, 36]) {
   for (const side of ['receiver', 'sender'] as const) {
-    for (const ms of IS_EXTENDED ? [900, 2_000, 4_000, 7_000] : [900, 7_000]) {
+    for (const ms of IS_FULL_MATRIX ? [900, 2_000, 4_000, 7_000] : [900, 7_000]) {
       test(`after an outage of the ${side} for ${ms} ms, among ${nodes}`, async (t) => {
         const cluster = await scene(t, nodes)
         cluster.changeTags()
@@ -63,7 +63,7 @@ for (const nodes of [3, 8, 36]) {
     await assertKnownSoon()
   })
 
-  for (const ms of IS_EXTENDED ? [7_000, 60_000] : [7_000]) {
+  for (const ms of IS_FULL_MATRIX ? [7_000, 60_000] : [7_000]) {
     test(`after a host was suspended for ${ms} ms, among ${nodes}`, async (t) => {
       const { receiver, changeTags, cutOff, assertKnownSoon } = await scene(t, nodes)
       receiver.pause()

@@ -5,12 +5,12 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { IS_EXTENDED } from '../../../support/scale.ts'
+import { IS_FULL_MATRIX } from '../../../support/scale.ts'
 import { type SimulatedNode, World } from '../../../support/simulated/simulator.ts'
 import { statsIn } from '../../../support/stats.ts'
 
 const MINUTE = 60_000
-const SEEDS = IS_EXTENDED ? [1, 2, 3, 4, 5] : [1, 2]
+const SEEDS = IS_FULL_MATRIX ? [1, 2, 3, 4, 5] : [1, 2]
 
 function tenOf(seed: number): { world: World; impaired: SimulatedNode; healthy: SimulatedNode[] } {
   const world = new World({ seed, handling: 'share' })

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { IS_EXTENDED, SEED, scaled } from '../../../support/scale.ts'
+import { IS_FULL_MATRIX, SEED, scaled } from '../../../support/scale.ts'
 import { MISTAKES, playMistake } from './random-mistakes.ts'
 
-const SEEDS = scaled(IS_EXTENDED ? 12 : 3)
+const SEEDS = scaled(IS_FULL_MATRIX ? 12 : 3)
 /** In some plays, the mistake would harm no key. Further ones follow until one would. */
 const MAX_SEEDS = SEEDS + 30
 

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { IS_EXTENDED, SEED, scaled } from '../../../support/scale.ts'
+import { IS_FULL_MATRIX, SEED, scaled } from '../../../support/scale.ts'
 import { seedRange } from '../../campaign/stored-seeds.ts'
 import { playReleases, SORTS } from './random-releases.ts'
 
-const SEEDS = scaled(IS_EXTENDED ? 12 : 3)
+const SEEDS = scaled(IS_FULL_MATRIX ? 12 : 3)
 const OUTCOMES = ['release', 'rollback', 'move', 'idle', 'served', 'served after a migration', 'refused']
 
 for (const [i, sort] of SORTS.entries())
