@@ -7,7 +7,7 @@ import { hasSerfLibrary } from '../../test/support/measured/serf-library-process
 import { PREVIOUS_RELEASE, releasedFolder } from '../../test/support/released.ts'
 import type { Context, SectionResult, Table } from '../../test/support/report/report.ts'
 import { spreadOf } from '../../test/support/report/statistics.ts'
-import { EVENT_INCIDENTS, longestDelay } from '../../test/support/simulated/event-incidents.ts'
+import { EVENT_INCIDENTS, longestDelay } from '../../test/support/simulated/incidents/last-events.ts'
 import { checkNames } from '../../test/support/usage.ts'
 import { eventCosts, SENDERS, SINGLES } from '../members/event-cost.ts'
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { simulate } from 'folkmoot/simulator'
 import { SEED, scaled } from '../../../support/scale.ts'
-import { EVENT_INCIDENTS, longestDelay } from '../../../support/simulated/event-incidents.ts'
+import { EVENT_INCIDENTS, longestDelay } from '../../../support/simulated/incidents/last-events.ts'
 
 for (const incident of EVENT_INCIDENTS) {
   test(`delivers each event within ${incident.limitMs} ms: ${incident.title}`, async () => {

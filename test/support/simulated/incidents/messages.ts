@@ -79,6 +79,16 @@ export const MESSAGES = {
       send(fleet.running[0])
     }),
 
+  /** The sender has no time for a repeat. */
+  'event-of-killed-sender': (fleet) =>
+    longestEventDelay(fleet, async (send) => {
+      const [sender, receiver] = fleet.pick(2)
+      fleet.world.network.cut(sender, receiver, 'udp')
+      send(sender)
+      await fleet.advance(5)
+      fleet.kill([sender])
+    }),
+
   'events-past-broken-pair': (fleet) =>
     longestEventDelay(fleet, (send) => {
       const [sender, receiver] = fleet.pick(2)

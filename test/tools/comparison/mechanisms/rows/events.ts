@@ -42,6 +42,24 @@ export const EVENTS: readonly Mechanism[] = [
     seeds: 4,
   },
   {
+    name: 'events/receipts',
+    does: 'a large cluster repeats an event for members that send no receipt',
+    edits: [skip('gossip/events/event-receipts.ts', '#repeat(rows: readonly number[]): void {')],
+    scene: { incident: 'event-in-outage', members: 40 },
+    figure: 'ms',
+    measures: 'delay of a single event among 40 members after an outage of 0.9 s',
+    seeds: 4,
+  },
+  {
+    name: 'events/orphans',
+    does: 'members gossip the last event of a sender that is gone',
+    edits: [skip('gossip/events/orphaned-events.ts', '#onChange(row: number): void {')],
+    scene: { incident: 'event-of-killed-sender', members: 40 },
+    figure: 'ms',
+    measures: 'delay of a lost event among 40 members, if its sender is killed at once',
+    seeds: 4,
+  },
+  {
     name: 'events/newest',
     does: 'pings carry the newest sequence numbers',
     edits: [
