@@ -66,6 +66,7 @@ export function testAlarms(start: StartService): void {
         },
       }
       const migration = { id: 'copy', from: cart.initial, to: (old: typeof cart.initial) => ({ ...old }) }
+      const migrations = [migration].filter(() => hasMigration)
       const service = await start(t)
       const first = await service.deploy((cluster, setup) => objects(cluster, KIND, { ...setup, ...cart }))
       await service.all((key) => first.get(key).pay())
@@ -73,7 +74,7 @@ export function testAlarms(start: StartService): void {
         objects(cluster, KIND, {
           ...setup,
           ...cart,
-          migrations: hasMigration ? [migration] : [],
+          migrations,
           alarmAt: ({ addedAt }) => addedAt[0].getTime(),
           alarm() {
             ended.push(this.key)
