@@ -281,7 +281,9 @@ test('the page of the auction', { skip: skip || withoutBrowser }, async (t) => {
     for (const instance of instances) await instance.kill()
     await allShow('#connection', 'Reconnecting')
     await instances[0].start()
-    await allShow('#connection', 'Unavailable')
+    await shows(desktop, '#connection', 'Live')
+    // The auction of this page was lost with its process.
+    await shows(phone, '#connection', 'Unavailable')
     await phone.reload()
     await phone.getByRole('button', { name: 'Start' }).waitFor()
   })
