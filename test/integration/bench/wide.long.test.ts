@@ -39,8 +39,8 @@ test('measures the chosen rows beside their alternatives and floors', async () =
 
 for (const [group, needs, count] of [
   ['methods', 'Redis', 6],
-  ['states', 'Redis', 7],
-  ['stored', 'PostgreSQL', 6],
+  ['states', 'Redis', 8],
+  ['stored', 'PostgreSQL', 7],
   ['opens', 'PostgreSQL', 3],
 ] as const)
   test(`measures the group ${group} beside ${needs} and the previous release`, {
