@@ -23,9 +23,11 @@ test('waits for ticks while it is alone', () => {
 
 test('sends an event in the turn after it, and the last of its sends at a later tick', () => {
   const lone = new LoneGossip(AT_ONCE)
-  // Too many for a fan-out.
+  // Too many for a fan-out, and Serf agents get no direct events.
   for (let i = 2; i < 40; i++)
-    lone.receive(alive({ incarnation: 1, name: `peer-${i}`, address: [127, 0, 0, i] }))
+    lone.receive(
+      alive({ incarnation: 1, name: `peer-${i}`, address: [127, 0, 0, i], versions: OLD_VERSIONS }),
+    )
   lone.advance(30_000)
   const from = lone.now
   lone.toDetector.length = 0
