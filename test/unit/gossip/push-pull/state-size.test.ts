@@ -1,6 +1,6 @@
 /**
  * How long a state may be, and what follows from its size. Whole states of large clusters are in
- * push-pull.parts.test.ts.
+ * push-pull.parts.long.test.ts.
  */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
