@@ -5,7 +5,7 @@ import { objects } from 'folkmoot/objects'
 import { PostgresServer, sql, WITHOUT_POSTGRES } from '../../../support/servers/postgres-server.ts'
 import { suiteScope } from '../../../support/suite-scope.ts'
 import { PATIENT } from '../instance.ts'
-import { loggedMember, storageAt } from './wallets.ts'
+import { loggedMember, startHolder, storageAt, WITHOUT_ALARMS } from './wallets.ts'
 
 describe('stored objects', { skip: WITHOUT_POSTGRES, concurrency: 2 }, () => {
   const scope = suiteScope()
@@ -52,6 +52,16 @@ describe('stored objects', { skip: WITHOUT_POSTGRES, concurrency: 2 }, () => {
     await sql(url, 'REVOKE SELECT ON folkmoot_objects FROM shop')
     await assert.rejects(wallets.get('지갑').set(5), { mayHaveRun: false, message: /permission denied/ })
     assert.deepEqual(runs, [])
+  })
+
+  test('do not blame the key for a refused login', async (t) => {
+    const { wallet } = await startHolder(t, storageAt(t, server.url('postgres', 'unknown')), WITHOUT_ALARMS)
+    await assert.rejects(wallet.deposit(), ({ mayHaveRun, message }) => {
+      assert.equal(mayHaveRun, false)
+      assert.match(message, /role "unknown" does not exist/)
+      assert.doesNotMatch(message, /this key/)
+      return true
+    })
   })
 
   test('repeat no declared call that a constraint refuses, and report its SQLSTATE', async (t) => {

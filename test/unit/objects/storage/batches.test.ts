@@ -250,7 +250,7 @@ test('returns the calls of a failed load to their callers, and probes once until
   for (const key of ['a', 'b', 'c']) script.load(key)
   const row = { version: 'v1', state: '1' }
   await script.respond('load a b c', [row, undefined, new Error('NUL')])
-  script.assertEnded({ a: row, b: undefined, c: 'the storage has refused this key or its state: NUL' })
+  script.assertEnded({ a: row, b: undefined, c: 'the storage has refused to load or store the state: NUL' })
 })
 
 test('stops repeating at the shutdown', async () => {
