@@ -7,12 +7,14 @@ import { cpSync, mkdirSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
+import { programOf } from '../integration/docs/pages.ts'
 import { IS_FULL_MATRIX } from '../support/scale.ts'
-import { bundlers, consumer, folderIn, programUnder, root, run, withoutRegistry } from './installations.ts'
+import { bundlers, consumer, folderIn, root, run, withoutRegistry } from './installations.ts'
 
 const skip = await withoutRegistry()
 
-const recipe = (bundler: string) => programUnder(bundler)
+const recipe = (bundler: string) =>
+  programOf(bundler === 'Vite' ? 'bundlers/vite.config.mjs' : `bundlers/${bundler.toLowerCase()}.mjs`)
 
 const MEET = `
 async function meet(Cluster, options) {

@@ -11,6 +11,7 @@ import { tmpdir, totalmem } from 'node:os'
 import { dirname, join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { Cluster } from 'folkmoot'
+import { programOf } from '../integration/docs/pages.ts'
 import { eventually } from '../support/eventually.ts'
 import { addressOf, DETECTING } from '../support/local.ts'
 import { IS_FULL_MATRIX } from '../support/scale.ts'
@@ -21,7 +22,6 @@ import {
   folderIn,
   hosts,
   officialNode,
-  programUnder,
   run,
   shellWith,
   withoutRegistry,
@@ -141,7 +141,7 @@ if (IS_FULL_MATRIX) {
   test('runs as a single executable', { skip }, async (t) => {
     const folder = folderIn(t, await bundlers(), {
       'main.js': GUEST,
-      'build.mjs': programUnder('esbuild'),
+      'build.mjs': programOf('bundlers/esbuild.mjs'),
       'sea.json': blockUnder('Single executables', 'json'),
     })
     mkdirSync(join(folder, 'node_modules'))

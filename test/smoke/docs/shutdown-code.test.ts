@@ -8,7 +8,9 @@ import { blocksOf, pages, root, textOf } from '../../integration/docs/pages.ts'
 const WORKAROUNDS =
   /keepAliveTimeout|close(All|Idle)Connections|Server\.prototype\.close|'connection', 'close'/
 
-const examples = readdirSync(join(root, 'docs', 'examples')).map((file) => `docs/examples/${file}`)
+const examples = readdirSync(join(root, 'docs', 'examples'), { withFileTypes: true })
+  .filter((entry) => entry.isFile())
+  .map(({ name }) => `docs/examples/${name}`)
 const manual = pages.filter((page) => /^(README|docs\/(guide|reference|api)\/)/.test(page))
 
 test('teaches no workaround for closing a server', () => {

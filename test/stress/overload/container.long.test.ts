@@ -9,7 +9,7 @@ for (const [name, episode] of Object.entries(MEMORY_EPISODES))
   test(`fits its memory limit: ${name}`, (t) => assertEpisode(t, episode))
 
 test('the manifest of the guide allows the tested memory, and what Troubleshooting calls normal', () => {
-  const limitMib = Number(/limits: \{ memory: (\d+)Mi \}/.exec(textOf('docs/guide/deployment.md'))?.[1])
+  const limitMib = Number(/limits: \{ memory: (\d+)Mi \}/.exec(textOf('docs/examples/kubernetes.yaml'))?.[1])
   assert.ok(limitMib >= MEMORY_LIMIT / 2 ** 20)
   assert.ok(limitMib > Number(/an RSS of (\d+) MiB/.exec(textOf('docs/guide/troubleshooting.md'))?.[1]))
 })

@@ -12,10 +12,12 @@ import { inNamespace, NetworkNamespace } from '../../../support/processes/namesp
 import { withoutProgram } from '../../../support/tools.ts'
 import { startLocal } from '../../workers/share/local-members.ts'
 import { edit } from '../deploys/application.ts'
-import { blocksOf, textOf } from '../pages.ts'
+import { blocksOf, blockWith, programOf, textOf } from '../pages.ts'
 import { startBystanders } from './bystanders.ts'
 import { http, skip } from './instances.ts'
 import { FOLKMOOT_KEY, GUIDE, onLoopback, PRODUCTION_ACCESS, recipe, start, startServer } from './programs.ts'
+
+const KUBERNETES = programOf('kubernetes.yaml')
 
 const startPeer = (t: TestContext, label = 'web.production') =>
   startLocal(t, { nodeName: 'peer', tags: { role: 'web' }, label, encryptionKeys: [FOLKMOOT_KEY] })
@@ -109,12 +111,12 @@ describe('deployment', { skip, concurrency: 2 }, () => {
     const names = read.flatMap(([, list]) => list.match(/\b[A-Z][A-Z_]+/g) ?? [])
     assert.equal(names.length, 9)
     for (const name of names) assert.ok(textOf(GUIDE).includes(`\`${name}\``), name)
-    for (const { code } of blocksOf(GUIDE).filter(({ info }) => info === 'yaml'))
+    for (const code of [KUBERNETES, blockWith(GUIDE, 'services:')])
       for (const name of ['ENVIRONMENT', 'FOLKMOOT_KEY', 'SEEDS']) assert.ok(code.includes(name), name)
   })
 
   test('a busy link moves behind the network policy of the guide', { skip: withoutNamespaces }, async (t) => {
-    const policy = textOf(GUIDE).match(/kind: NetworkPolicy[^`]*/)?.[0] ?? assert.fail()
+    const policy = KUBERNETES.match(/kind: NetworkPolicy.*/s)?.[0] ?? assert.fail()
     const rules = policy.split(/^ {4}- /m).slice(1)
     for (const rule of rules) assert.match(rule, /ports: /, 'no rule opens all ports')
     const ports = [...policy.matchAll(/port: (\d+)(?!\d|, protocol: UDP)/g)].map(([, port]) => port)
