@@ -1,16 +1,16 @@
 /** The option `server` closes a server, so the manual has no code for that which users would copy. */
 import assert from 'node:assert/strict'
 import { readdirSync } from 'node:fs'
-import { join } from 'node:path'
+import { extname, join } from 'node:path'
 import { test } from 'node:test'
 import { blocksOf, pages, root, textOf } from '../../integration/docs/pages.ts'
 
 const WORKAROUNDS =
   /keepAliveTimeout|close(All|Idle)Connections|Server\.prototype\.close|'connection', 'close'/
 
-const examples = readdirSync(join(root, 'docs', 'examples'), { withFileTypes: true })
-  .filter((entry) => entry.isFile())
-  .map(({ name }) => `docs/examples/${name}`)
+const examples = readdirSync(join(root, 'docs', 'examples'), { recursive: true, encoding: 'utf8' })
+  .filter((file) => extname(file) !== '')
+  .map((file) => `docs/examples/${file}`)
 const manual = pages.filter((page) => /^(README|docs\/(guide|reference|api)\/)/.test(page))
 
 test('teaches no workaround for closing a server', () => {

@@ -12,7 +12,7 @@ import { inNamespace, NetworkNamespace } from '../../../support/processes/namesp
 import { withoutProgram } from '../../../support/tools.ts'
 import { startLocal } from '../../workers/share/local-members.ts'
 import { edit } from '../deploys/application.ts'
-import { blocksOf, blockWith, programOf, textOf } from '../pages.ts'
+import { blocksOf, programOf, textOf } from '../pages.ts'
 import { startBystanders } from './bystanders.ts'
 import { http, skip } from './instances.ts'
 import { FOLKMOOT_KEY, GUIDE, onLoopback, PRODUCTION_ACCESS, recipe, start, startServer } from './programs.ts'
@@ -111,7 +111,8 @@ describe('deployment', { skip, concurrency: 2 }, () => {
     const names = read.flatMap(([, list]) => list.match(/\b[A-Z][A-Z_]+/g) ?? [])
     assert.equal(names.length, 9)
     for (const name of names) assert.ok(textOf(GUIDE).includes(`\`${name}\``), name)
-    for (const code of [KUBERNETES, blockWith(GUIDE, 'services:')])
+    const manifests = blocksOf(GUIDE).flatMap(({ info, code }) => (info === 'yaml' ? [code] : []))
+    for (const code of [KUBERNETES, ...manifests])
       for (const name of ['ENVIRONMENT', 'FOLKMOOT_KEY', 'SEEDS']) assert.ok(code.includes(name), name)
   })
 
