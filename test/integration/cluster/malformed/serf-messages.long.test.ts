@@ -74,6 +74,7 @@ async function startFixture(t: TestContext): Promise<Fixture> {
       queryMessage({
         address: ipv4Bytes(own.address),
         port: own.port,
+        source: utf8('beta'),
         lamportTime: 5,
         flags: 1,
         ...words,
