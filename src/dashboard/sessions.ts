@@ -4,7 +4,7 @@
  *
  * A browser also sends a cookie to the other ports of its host, and to the paths below its own. A sign-out
  * could not reach the dashboards there, so each `site`, the host and path of a dashboard, has its own cookie.
- * The signature covers the site, so the value is of no use under the cookie name of another one.
+ * The signature covers the site too. A client names the site itself, so only different tokens keep it out of another.
  */
 import { createHash, createHmac, randomUUID } from 'node:crypto'
 import { BoundedSet } from '../util/bounded-map.ts'

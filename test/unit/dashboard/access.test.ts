@@ -10,7 +10,13 @@ function visit(
   address = '127.0.0.1',
   httpVersion = '1.1',
 ): AccessRequest {
-  return { headers: { host: 'localhost:7380', ...headers }, address, httpVersion, hasSession: false }
+  return {
+    headers: { host: 'localhost:7380', ...headers },
+    address,
+    httpVersion,
+    hasSession: false,
+    changesSession: false,
+  }
 }
 
 const access = (one: AccessRequest, rules = LOCAL) => accessOf(one, rules)
@@ -42,6 +48,19 @@ test('refuses pages of other sites, with and without a token', () => {
   assert.equal(access(visit({ origin: 'http://localhost:7380' })), 'granted')
 })
 
+test('takes the host that a page names only for a sign-in or a sign-out', () => {
+  const headers = { origin: 'https://ops.example', authorization: 'Bearer secret' }
+  const naming = (host: string) => visit({ ...headers, 'folkmoot-page-host': host })
+  const changing = (one: AccessRequest) => access({ ...one, changesSession: true }, GUARDED)
+  assert.equal(changing(naming('ops.example')), 'granted')
+  assert.equal(changing(naming('ops.example:8443')), 'foreign')
+  assert.equal(changing(visit(headers)), 'foreign')
+  assert.equal(changing(visit({ ...headers, origin: 'null' })), 'foreign')
+  for (const rules of [LOCAL, GUARDED, { token: undefined, open: 'everybody' } as const])
+    assert.equal(access(naming('ops.example'), rules), 'foreign')
+  assert.equal(access(visit({ host: 'evil.example', 'folkmoot-page-host': 'localhost' })), 'closed')
+})
+
 test('wants the token from elsewhere, as a header or as a session', () => {
   const from = (headers: AccessRequest['headers']) =>
     access(visit({ host: 'web-1:7380', ...headers }, '10.0.0.9'), GUARDED)
@@ -49,5 +68,7 @@ test('wants the token from elsewhere, as a header or as a session', () => {
   assert.equal(from({ authorization: 'Bearer wrong' }), 'token')
   assert.equal(from({ authorization: 'secret' }), 'token')
   assert.equal(from({ authorization: 'bearer secret' }), 'granted')
+  assert.equal(from({ authorization: 'Basic b3BzOg==', 'folkmoot-token': 'secret' }), 'granted')
+  assert.equal(from({ 'folkmoot-token': 'wrong' }), 'token')
   assert.equal(access({ ...visit({}, '10.0.0.9'), hasSession: true }, GUARDED), 'granted')
 })

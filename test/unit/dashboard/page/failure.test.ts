@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { failureOf, failureOfResponse } from '../../../../src/dashboard/page/failure.ts'
+import { failureOf, failureOfResponse, PasswordChallenge } from '../../../../src/dashboard/page/failure.ts'
 import { REFUSALS } from '../../../../src/dashboard/protocol.ts'
 
 test('tells a refusal of the dashboard from the same status of a proxy', () => {
@@ -12,6 +12,13 @@ test('tells a refusal of the dashboard from the same status of a proxy', () => {
     assert.equal(failureOfResponse(404, body).is('unknownMember'), false)
     assert.equal(failureOfResponse(404, body).message, 'The request has failed (HTTP 404)')
   }
+})
+
+test('recognizes a proxy that asks the browser for a password', () => {
+  const isPassword = (challenge: string) => failureOfResponse(401, '', challenge) instanceof PasswordChallenge
+  for (const challenge of ['Basic realm="ops"', 'digest realm="ops"', 'Negotiate', 'Bearer, NTLM'])
+    assert.equal(isPassword(challenge), true, challenge)
+  for (const challenge of ['', 'Bearer realm="basic"']) assert.equal(isPassword(challenge), false, challenge)
 })
 
 test('shortens a long error', () => {
