@@ -14,7 +14,7 @@
  *
  * A member record holds the whole member after the event, not a diff, so a reader that misses one
  * record is up to date with the next. Flag 1 means that the next record belongs to the same event,
- * since an event can have many members.
+ * since an event can have many members. Flag 4 means that the process of a failed member has exited.
  */
 
 import type { ByteBuffer } from '../util/byte-buffer.ts'
@@ -77,6 +77,7 @@ export const MEMBER_HEADER_BYTES = 44
 const BEFORE_HEADER_BYTES = 8
 const IS_CONTINUED = 1
 const HAS_BEFORE = 2
+const HAS_EXITED = 4
 /** Bytes of a user event or query before its name. */
 export const EVENT_HEADER_BYTES = 32
 const LOST_BYTES = 8
@@ -107,6 +108,8 @@ export interface MemberFields {
   incarnation: number
   /** Lamport time of the last intent about the member. */
   statusTime: number
+  /** Of a failed member: whether there is evidence of an exit. Otherwise it may only be paused or cut off. */
+  hasExited?: boolean
   port: number
   versions: Uint8Array
   address: Uint8Array
@@ -170,6 +173,7 @@ export function writeMemberNumbers(
   bytes[at + MEMBER_OFFSETS.addressLength] = lengths.address
   view.setUint16(at + MEMBER_OFFSETS.nameLength, lengths.name, true)
   view.setUint16(at + MEMBER_OFFSETS.metaLength, lengths.meta, true)
+  if (member.hasExited) bytes[at + MEMBER_OFFSETS.flags] |= HAS_EXITED
   if (before !== undefined) {
     bytes[at + MEMBER_OFFSETS.flags] |= HAS_BEFORE
     writeBefore(byteBuffer, at + behind, before)
@@ -369,6 +373,9 @@ export class EventReader {
   /** Whether the next record belongs to the same event. */
   get isContinued(): boolean {
     return (this.bytes[this.at + MEMBER_OFFSETS.flags] & IS_CONTINUED) > 0
+  }
+  get hasExited(): boolean {
+    return (this.bytes[this.at + MEMBER_OFFSETS.flags] & HAS_EXITED) > 0
   }
   /** pmin, pmax, pcur, dmin, dmax, dcur. */
   get versions(): Uint8Array {

@@ -125,9 +125,14 @@ export class Mirror {
 
   /** The member of this name. The cost does not depend on the number of members. */
   member(name: string): Member | undefined {
-    if (this.#unnamed.size > 0) this.#indexNames()
-    const row = this.#rowOf.get(name)
+    const row = this.#find(name)
     return row === undefined ? undefined : this.memberAt(row)
+  }
+
+  /** Whether this member has failed with evidence that its process has exited. */
+  hasExited(name: string): boolean {
+    const row = this.#find(name)
+    return row !== undefined && this.#records.at(row)?.hasExited === true
   }
 
   memberAt(row: number): Member | undefined {
@@ -138,6 +143,11 @@ export class Mirror {
     const member = Object.freeze(memberOf(record))
     this.#members[row] = member
     return member
+  }
+
+  #find(name: string): number | undefined {
+    if (this.#unnamed.size > 0) this.#indexNames()
+    return this.#rowOf.get(name)
   }
 
   #indexNames(): void {
