@@ -54,10 +54,12 @@ const LIMITER = `
 
   if (DATABASE_URL) pool = new pg.Pool({ connectionString: DATABASE_URL })
   const storage = pool && postgres(pool, { schema: 'folkmoot' }).storage
+  // The exact counts need every call to succeed, also on a busy machine.
+  const timeout = 15_000
   const limiters = {
-    api: limiter(cluster, 'api', { limit: ${LIMITS.api}, windowMs: 3_600_000, storage }),
-    export: limiter(cluster, 'export', { limit: ${LIMITS.export}, windowMs: 3_600_000, storage }),
-    brief: limiter(cluster, 'brief', { limit: 1, windowMs: 1_000, storage }),
+    api: limiter(cluster, 'api', { limit: ${LIMITS.api}, windowMs: 3_600_000, timeout, storage }),
+    export: limiter(cluster, 'export', { limit: ${LIMITS.export}, windowMs: 3_600_000, timeout, storage }),
+    brief: limiter(cluster, 'brief', { limit: 1, windowMs: 1_000, timeout, storage }),
   }
   async function respond({ name, keys }) {
     const results = []
