@@ -48,6 +48,11 @@ export const TROUBLES = {
     effect: 'Their calls wait, and fail at their timeout',
     remedy: `${SEE_DOCTOR} for the keys, and restart this process`,
   },
+  awaitedHolder: {
+    title: 'Keys wait for a holder that was declared failed',
+    effect: 'Their calls wait for up to 14 s. Unless it returns by then, its keys begin anew',
+    remedy: 'Check whether its host is paused or cut off',
+  },
   agreement: {
     title: 'Keys wait for another process',
     effect: 'Calls of keys that are not open wait, and fail at their timeout',

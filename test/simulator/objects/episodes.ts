@@ -134,7 +134,8 @@ async function freeze(
   await withFault(service, fault, async () => {
     node.pause()
     await untilFailed(service, node)
-    await sim.advance(3_000 + random.below(2_000))
+    // Keys without a storage wait for it at first.
+    await sim.advance(17_000 + random.below(2_000))
     await meanwhile(service.holders.filter((other) => other !== node))
     isSaved = callsIn(service.saves)
     node.resume()

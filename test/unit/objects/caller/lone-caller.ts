@@ -53,7 +53,7 @@ export class LoneCaller {
     }
     const sender = { request: this.#request.bind(this), countFailure() {} }
     const objectHooks = {
-      clock: { now: () => this.now, idleTimer: timer, defer: (run: () => void) => timer(0, run) },
+      clock: { now: () => this.now, timer, idleTimer: timer, defer: (run: () => void) => timer(0, run) },
       sleep: (milliseconds: number) => new Promise<void>((resolve) => timer(milliseconds, resolve)),
       retryContext: { sender, lifecycle: this },
       pendingCalls: this.pendingCalls,
