@@ -11,7 +11,7 @@ const HTTP_PORT = 3_000
 const BROADCAST_INTERVAL_MS = 100
 
 export interface ClientRecord {
-  /** The numbers of the broadcasts, by the address of their server. */
+  /** The numbers of the broadcasts, by the label of their server. */
   readonly news: Record<string, number[]>
   secrets: number
   disconnects: number
@@ -20,6 +20,7 @@ export interface ClientRecord {
 let cluster: Cluster | undefined
 let io: Server
 let sent = 0
+let timer: NodeJS.Timeout | undefined
 const records: ClientRecord[] = []
 
 async function redisAdapter(host: string) {
@@ -56,9 +57,15 @@ const functions = {
   serverCount: () => io.of('/').adapter.serverCount(),
   /** With Redis, there is no failure to wait for. */
   listsFailure: () => cluster === undefined || cluster.members({ status: 'failed' }).length > 0,
-  startBroadcasts(ip: string) {
+  startBroadcasts(label: string) {
     io.local.socketsJoin('private')
-    setInterval(() => io.emit('news', ip, ++sent), BROADCAST_INTERVAL_MS)
+    timer = setInterval(() => io.emit('news', label, ++sent), BROADCAST_INTERVAL_MS)
+  },
+  /** Returns the number of its last broadcast. */
+  async drain() {
+    clearInterval(timer)
+    await cluster?.drain({ until: () => io.close() })
+    return sent
   },
   closeRoom: () => io.socketsLeave('private'),
   tellSecrets(count: number) {

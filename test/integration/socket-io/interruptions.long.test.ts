@@ -1,6 +1,6 @@
 /**
  * One of three servers is paused or cut off for 16 s, with default options and real TCP. Each server
- * has a client with WebSocket and one with long polling.
+ * has a client with WebSocket and one with long polling. The last test pauses a server during a deployment.
  */
 import assert from 'node:assert/strict'
 import { type ChildProcess, spawn } from 'node:child_process'
@@ -16,7 +16,6 @@ import {
 } from '../../support/networks/virtual-network.ts'
 import { Calls, freeze, kill, killAtExit } from '../../support/processes/child-process.ts'
 import { PREVIOUS_RELEASE, withoutReleased } from '../../support/released.ts'
-import { IS_FULL_MATRIX } from '../../support/scale.ts'
 import type { InterruptedFunctions } from './interrupted-program.ts'
 import type { Version } from './library.ts'
 import { withoutRedis } from './local-servers.ts'
@@ -57,7 +56,7 @@ async function startRedis(t: TestContext, machine: Machine): Promise<string> {
 }
 
 /** What the clients have noticed, in sums over all of them. */
-async function harmOf(t: TestContext, kind: Version | 'Redis', fault: 'pause' | 'partition') {
+async function harmOf(t: TestContext, kind: 'current' | 'Redis', fault: 'pause' | 'partition') {
   const network = new VirtualNetwork(t)
   const machines = [network.add(), network.add(), network.add()]
   const peer = kind === 'Redis' ? await startRedis(t, network.add()) : machines[0].ip
@@ -127,11 +126,70 @@ for (const fault of ['pause', 'partition'] as const) {
   }, async (t) => {
     assert.deepEqual(await harmOf(t, 'Redis', fault), NO_HARM)
   })
-
-  if (IS_FULL_MATRIX)
-    test(`reports the harm of a ${fault} with ${PREVIOUS_RELEASE}`, {
-      skip: withoutNamespaces || withoutReleased,
-    }, async (t) => {
-      assert.ok((await harmOf(t, PREVIOUS_RELEASE, fault)).missed > 0)
-    })
 }
+
+test(`upgrades from ${PREVIOUS_RELEASE} and goes back under traffic, with a pause of each release`, {
+  skip: withoutNamespaces || withoutReleased,
+}, async (t) => {
+  const network = new VirtualNetwork(t)
+  const machines = [network.add(), network.add(), network.add()]
+  const clients = await startProgram(t, network.bridge)
+  /** Each has one client, whose record has the index of its label. `last` is set at its end. */
+  const lives: (Awaited<ReturnType<typeof startProgram>> & { label: number; last?: number })[] = []
+  const running = () => lives.filter(({ last }) => last === undefined)
+  const start = async (machine: Machine, version: Version) => {
+    const server = await startProgram(t, machine)
+    await server.call('serve', version, machine.ip, (running()[0]?.machine ?? machine).ip)
+    await clients.call('connect', machine.ip, 'websocket')
+    await server.call('startBroadcasts', String(lives.length))
+    lives.push({ ...server, label: lives.length })
+  }
+  const assertNothingMissed = async () => {
+    const counts = await Promise.all(
+      lives.map(({ call, last }) => last ?? call('sentCount').then((count) => count + 1)),
+    )
+    for (const reader of running()) {
+      const record = async () => (await clients.call('records'))[reader.label]
+      const senders = lives.filter(({ label, last }) => last === undefined || label > reader.label)
+      const hasAll = async () => {
+        const { news, disconnects } = await record()
+        assert.equal(disconnects, 0)
+        return senders.every(({ label }) => news[label]?.includes(counts[label]))
+      }
+      await eventually(`client ${reader.label} has the latest broadcasts`, hasAll, PATIENT)
+      for (const [label, numbers] of Object.entries((await record()).news)) {
+        const first = Number(label) >= reader.label ? 1 : numbers[0]
+        const end = lives[Number(label)].last ?? first + numbers.length - 1
+        assert.deepEqual(
+          numbers,
+          Array.from({ length: end - first + 1 }, (_, i) => first + i),
+        )
+      }
+    }
+  }
+  const replaceOldest = async (version: Version) => {
+    const [oldest] = running()
+    oldest.last = await oldest.call('drain')
+    await kill(oldest.child)
+    await start(oldest.machine, version)
+    await assertNothingMissed()
+  }
+  const pauseOldest = async () => {
+    const [oldest, ...others] = running()
+    await freeze(oldest.child)
+    for (const { call } of others) await eventually('the failure', () => call('listsFailure'), PATIENT)
+    const end = (await others[0].call('sentCount')) + 30
+    await eventually('30 broadcasts', async () => (await others[0].call('sentCount')) >= end, PATIENT)
+    oldest.child.kill('SIGCONT')
+    await assertNothingMissed()
+  }
+
+  for (const machine of machines) await start(machine, PREVIOUS_RELEASE)
+  await assertNothingMissed()
+  for (const version of ['current', PREVIOUS_RELEASE] as const) {
+    await replaceOldest(version)
+    await pauseOldest()
+    await replaceOldest(version)
+    await replaceOldest(version)
+  }
+})

@@ -17,10 +17,14 @@ export class Client extends EventEmitter {
   /** The first argument of each event. */
   readonly news: unknown[] = []
 
-  constructor(io: Server) {
+  /** Whether the server has ended its session, after which a real client does not reconnect. */
+  isDismissed = false
+
+  /** The rooms are in its `auth`. */
+  constructor(io: Server, ...rooms: string[]) {
     super()
     Reflect.get(io, 'onconnection').call(io, this)
-    this.emit('data', '0')
+    this.emit('data', `0${JSON.stringify({ rooms })}`)
   }
 
   get isConnected(): boolean {
@@ -28,6 +32,8 @@ export class Client extends EventEmitter {
   }
 
   write(packet: string): void {
+    if (!this.isConnected) return
+    if (packet.startsWith('1')) this.isDismissed = true
     if (packet.startsWith('2')) this.news.push(JSON.parse(packet.slice(1))[1])
   }
 

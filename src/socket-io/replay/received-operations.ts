@@ -1,33 +1,33 @@
 /**
- * Links drop what is published for a member that is listed as failed, and what a broken connection was
- * carrying. So each message has the count of its sender's operations. A server that finds a jump in it
- * fetches the missing operations, and holds that sender's later messages until it has run them.
+ * Each message has the count of its sender's operations. A server that finds a jump in it fetches the
+ * missing operations, and holds that sender's later messages until it has run them.
  */
-import { setTimeout as sleep } from 'node:timers/promises'
-import type { Cluster } from '../cluster/cluster.ts'
-import { RequestFailed } from '../errors/links.ts'
-import type { Reply } from '../links/types.ts'
-import { BoundedMap } from '../util/bounded-map.ts'
-import { type Decoded, decode } from './codec.ts'
-import { isNumbered, type Peer } from './protocol.ts'
-import { type MissedRequest, payloadsOf } from './sent-operations.ts'
+import { RequestFailed } from '../../errors/links.ts'
+import type { Reply } from '../../links/types.ts'
+import { BoundedMap } from '../../util/bounded-map.ts'
+import { type Decoded, decode } from '../codec.ts'
+import { isNumbered, type Peer, processKey } from '../protocol.ts'
+import type { Fetched, Merge } from './merge.ts'
+import { type RequestingContext, requestPersistently } from './persistent-request.ts'
+import { entriesOf, type MissedRequest } from './sent-operations.ts'
 
-/** After a partition, the sender may still be listed as failed, and a dead link takes 10 s to be replaced. */
-const FETCH = { timeoutMs: 15_000, intervalMs: 100 } as const
 /** Beyond this, the process that has been silent for the longest time is forgotten. */
-const MAX_SENDERS = 10_000
+export const MAX_SENDERS = 10_000
 
-export interface ReceivingContext {
-  readonly cluster: Cluster
+export interface ReceivingContext extends RequestingContext {
   /** The topic on which each process responds from its `SentOperations`. */
-  readonly topic: string
+  readonly missedTopic: string
+  readonly merge: Pick<Merge, 'add'>
   run(from: Peer, decoded: Decoded): void
-  onListenerError(error: unknown): void
   /** This process has missed operations for good. */
   onLost(from: Peer): void
 }
 
-interface Sender {
+export interface Sender {
+  readonly peer: Peer
+  /** When its first and its latest message arrived. */
+  readonly metAt: number
+  heardAt: number
   /** Its last operation that has run here or is given up. Undefined until the first one for this process is known. */
   count: number | undefined
   catchingUp: Promise<void> | undefined
@@ -36,11 +36,19 @@ interface Sender {
 export class ReceivedOperations {
   readonly #context: ReceivingContext
   readonly #senders = new BoundedMap<string, Sender>(MAX_SENDERS)
-  readonly #closed = new AbortController()
   #startedAt: number | undefined
 
   constructor(context: ReceivingContext) {
     this.#context = context
+  }
+
+  /** By `processKey()`. */
+  get senders(): ReadonlyMap<string, Readonly<Sender>> {
+    return this.#senders
+  }
+
+  get startedAt(): number | undefined {
+    return this.#startedAt
   }
 
   /** Clients can connect from now on. Operations that were sent earlier are not fetched. */
@@ -48,15 +56,9 @@ export class ReceivedOperations {
     this.#startedAt ??= performance.now()
   }
 
-  close(): void {
-    this.#closed.abort()
-  }
-
   /** A held message counts as a running handler, so the limits of links apply to it. */
   receive(from: Peer, decoded: Decoded): Promise<void> | void {
-    const key = `${from.process} ${from.name}`
-    const sender = this.#senders.get(key) ?? { count: undefined, catchingUp: undefined }
-    this.#senders.set(key, sender)
+    const sender = this.#heardFrom(from)
     if (sender.catchingUp !== undefined) return sender.catchingUp.then(() => this.receive(from, decoded))
     const { count } = decoded.message
     if (typeof count !== 'number') return this.#context.run(from, decoded)
@@ -76,28 +78,33 @@ export class ReceivedOperations {
     this.#context.run(from, decoded)
   }
 
+  #heardFrom(peer: Peer): Sender {
+    const [key, now] = [processKey(peer), performance.now()]
+    const known = this.#senders.get(key)
+    const sender = known ?? { peer, metAt: now, heardAt: now, count: undefined, catchingUp: undefined }
+    sender.heardAt = now
+    this.#senders.set(key, sender)
+    return sender
+  }
+
   /** Never rejects. */
   async #catchUp(from: Peer, { count }: Sender, through: number): Promise<void> {
     let after = count
-    let missed: Decoded[] = []
+    let missed: Fetched[] = []
     try {
       after ??= await this.#countAtStart(from)
       if (after >= through) return
-      const range = { after, through }
-      missed = payloadsOf((await this.#request(from, () => range)).payload).map(decode)
+      const range = { after, through, anyAge: true }
+      const response = await this.#request(from, () => range)
+      const entries = entriesOf(response.payload, performance.now(), Date.now())
+      missed = entries.map(({ payload, time }) => ({ from, decoded: decode(payload), time }))
     } catch (error) {
       // Nothing shows that the operations of a process that has closed were sent after this one's start.
       if (after === undefined && this.#hasClosed(from, error)) return
     }
-    if (this.#closed.signal.aborted) return
+    if (this.#context.signal.aborted) return
     if (missed.length !== through - (after ?? 0)) this.#context.onLost(from)
-    for (const decoded of missed) {
-      try {
-        this.#context.run(from, decoded)
-      } catch (error) {
-        this.#context.onListenerError(error)
-      }
-    }
+    await this.#context.merge.add(missed)
   }
 
   /** The two clocks are not compared, so the result is late by the time that the request has travelled. */
@@ -108,21 +115,8 @@ export class ReceivedOperations {
     return Number((await this.#request(from, request)).text())
   }
 
-  async #request(from: Peer, request: () => MissedRequest): Promise<Reply> {
-    const { cluster, topic } = this.#context
-    const { signal } = this.#closed
-    const endsAt = performance.now() + FETCH.timeoutMs
-    for (;;) {
-      try {
-        const options = { signal, timeout: Math.max(1, Math.ceil(endsAt - performance.now())) }
-        return await cluster.request({ name: from.name, process: from.process }, topic, request(), options)
-      } catch (error) {
-        // Even the status `left` may be that of the sender's predecessor.
-        const mayPass = error instanceof RequestFailed && error.reason !== 'no-subscriber'
-        if (!mayPass || performance.now() >= endsAt) throw error
-      }
-      await sleep(FETCH.intervalMs, undefined, { signal })
-    }
+  #request(from: Peer, request: () => MissedRequest): Promise<Reply> {
+    return requestPersistently(this.#context, from, this.#context.missedTopic, request)
   }
 
   #hasClosed({ name }: Peer, error: unknown): boolean {
