@@ -1,4 +1,5 @@
 /** Auctions with live bids. Start it with `node run.mjs auction`, and set DATABASE_URL to store them. */
+import { randomUUID } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { unescape as decode } from 'node:querystring'
@@ -67,11 +68,9 @@ const auctions = objects(cluster, 'auctions', {
   methods: {
     /** @param {string} item @param {Date} endsAt */
     start(auction, item, endsAt) {
-      if (auction.status !== 'new') throw refusal('This auction has already started.')
       auction.status = 'open'
       auction.item = item
       auction.endsAt = endsAt
-      return auction
     },
     /** @param {Bid} bid */
     bid(auction, bid) {
@@ -161,12 +160,26 @@ function sendPage(response, id) {
 }
 
 /**
+ * Always makes a new ID. Without a database, a running auction looks new while its holder is away.
+ *
+ * @param {Record<string, unknown>} body
+ */
+async function start({ item, seconds }) {
+  const id = randomUUID()
+  const endsAt = new Date(Date.now() + validInteger(seconds, 'seconds', MAX_DURATION_SECONDS) * 1_000)
+  await auctions.get(id).start(validText(item, 'item'), endsAt)
+  return { id }
+}
+
+/**
  * @param {import('node:http').IncomingMessage} request
  * @param {import('node:http').ServerResponse} response
  */
 async function respond(request, response) {
   const [path, ...query] = String(request.url).split('?')
   if (path === '/') return sendPage(response, new URLSearchParams(query.join('?')).get('id'))
+  if (path === '/auctions' && request.method === 'POST')
+    return send(response, 200, await start(await readBody(request)))
   const { encodedId = '', action = '/' } = ROUTE.exec(path)?.groups ?? {}
   const id = decode(encodedId).normalize()
 
@@ -175,11 +188,6 @@ async function respond(request, response) {
       return send(response, 200, await auctions.get(id).read())
     case 'GET /events':
       return follow(id, response)
-    case 'POST /': {
-      const { item, seconds } = await readBody(request)
-      const endsAt = new Date(Date.now() + validInteger(seconds, 'seconds', MAX_DURATION_SECONDS) * 1_000)
-      return send(response, 200, await auctions.get(id).start(validText(item, 'item'), endsAt))
-    }
     case 'POST /bids': {
       const { bidder, amount, bidderId } = await readBody(request)
       /** @type {Bid} */
@@ -199,8 +207,8 @@ const server = createServer((request, response) => {
     // Other errors describe the service, so only the log gets them.
     console.error(`${NAME}:`, error)
     if (!(error instanceof RequestFailed)) return send(response, 500, { message: 'The server has failed.' })
-    const message = error.mayHaveRun ? 'The outcome is unknown. Check the bids.' : 'Try again in a moment.'
-    send(response, 503, { message })
+    // The call may have run, but a repeated bid counts once, and nobody has the ID of an unconfirmed start.
+    send(response, 503, { message: 'This is not confirmed. You can safely try again.' })
   })
 })
 

@@ -36,8 +36,9 @@ const CHECKS: Record<string, (t: TestContext, urls: string[], output: () => stri
   },
   async auction(_, urls) {
     assert.match(await http('GET', urls[0].replace(/3001$/, '3000')), /<title>Folkmoot auction/)
-    await http('POST', `${urls[0]}/auctions/lamp`, JSON.stringify({ item: 'A lamp', seconds: 600 }))
-    assert.equal(JSON.parse(await http('GET', `${urls[1]}/auctions/lamp`)).item, 'A lamp')
+    const body = JSON.stringify({ item: 'A lamp', seconds: 600 })
+    const { id } = JSON.parse(await http('POST', `${urls[0]}/auctions`, body))
+    assert.equal(JSON.parse(await http('GET', `${urls[1]}/auctions/${id}`)).item, 'A lamp')
   },
   async stream(_, urls) {
     assert.match(await http('POST', `${urls[0].replace(/3001$/, '3000')}/answer`, 'hi'), /^event: done$/m)

@@ -21,7 +21,7 @@ const fragments = blocks.filter(({ info }) => info.endsWith(' fragment') || info
 
 /** Kinds of code blocks that another test runs, or that are data. */
 const KNOWN =
-  /^(js|ts|js fragment|js bundle|js recipe|ts fragment|ts signature|sh|sh agent|html|text|json|yaml|ini|sql|promql|dockerfile)$/
+  /^(js|ts|js fragment|js bundle|js recipe|ts fragment|ts signature|sh|sh agent|html|text|json|yaml|ini|sql|promql|dockerfile|nginx)$/
 
 /** A program that is the only holder of its objects ends with this warning, as the page of objects says. */
 const LAST_HOLDER = /^.*FolkmootWarning: .* kept state\(s\) end with this process.*\n+\(Use `node .*\n/m

@@ -27,26 +27,38 @@ export async function startNginx(
   directives = '',
   scheme: 'http' | 'https' = 'http',
 ): Promise<string> {
-  const [folder, ip] = [folderOf(t), freshIp()]
-  const address = `${ip}:${await freePort(ip)}`
+  const folder = folderOf(t)
   const tlsAddress = scheme === 'https' ? await prepareTls(folder) : undefined
-  const tls = `listen ${tlsAddress} ssl; ssl_certificate tls.pem; ssl_certificate_key tls.pem;`
+  const tls = `listen ${tlsAddress} ssl; ssl_certificate ${folder}/tls.pem; ssl_certificate_key ${folder}/tls.pem;`
   const isPool = typeof upstream !== 'string'
   const pool = isPool
     ? `upstream pool { ${upstream.map((url) => `server ${new URL(url).host};`).join(' ')} }`
     : ''
+  const url = await startNginxWith(
+    t,
+    (address) => `${pool}
+      server {
+        listen ${address}; ${tlsAddress === undefined ? '' : tls}
+        location / { proxy_pass ${isPool ? 'http://pool' : upstream}; ${directives} }
+      }`,
+  )
+  return tlsAddress === undefined ? url : `https://${tlsAddress}`
+}
+
+/** `blocksFor` returns the content of the block `http`, with a server that listens at the address. */
+export async function startNginxWith(
+  t: TestContext,
+  blocksFor: (address: string) => string,
+): Promise<string> {
+  const [folder, ip] = [folderOf(t), freshIp()]
+  const address = `${ip}:${await freePort(ip)}`
   const buffers = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi']
   writeFileSync(
     join(folder, 'nginx.conf'),
     `daemon off; master_process off; pid pid; events {}
     http {
       access_log off; ${buffers.map((kind) => `${kind}_temp_path ${kind};`).join(' ')}
-      ${pool}
-      server {
-        listen ${address}; ${tlsAddress === undefined ? '' : tls}
-        location = /started { return 204; }
-        location / { proxy_pass ${isPool ? 'http://pool' : upstream}; ${directives} }
-      }
+      ${blocksFor(address).replace('location / ', 'location = /started { return 204; } location / ')}
     }`,
   )
   const child = spawn(NGINX, ['-p', folder, '-e', 'stderr', '-c', 'nginx.conf'])
@@ -58,7 +70,7 @@ export async function startNginx(
     () => `nginx listens: ${output}`,
     () => fetch(`http://${address}/started`).catch(() => undefined),
   )
-  return `${scheme}://${tlsAddress ?? address}`
+  return `http://${address}`
 }
 
 /** Writes the certificate with its key, and returns a free address. */

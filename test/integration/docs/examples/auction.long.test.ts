@@ -12,6 +12,7 @@ import { IS_FULL_MATRIX } from '../../../support/scale.ts'
 import { PostgresServer, sql, WITHOUT_POSTGRES } from '../../../support/servers/postgres-server.ts'
 import { open, withoutBrowser } from '../../dashboard/browser.ts'
 import { root } from '../pages.ts'
+import { startAuction, startAuctions } from './auctions.ts'
 import {
   assertQuiet,
   http,
@@ -22,16 +23,13 @@ import {
   startInstances,
 } from './instances.ts'
 
-/** Enough for every instance to hold some. */
-const IDS = Array.from({ length: 24 }, (_, i) => `lot-${i}`)
-
 interface Auction {
   status: string
   item: string
   bids: { bidder: string; amount: number }[]
 }
 
-const startAuction = (t: TestContext, env = {}) =>
+const startExample = (t: TestContext, env = {}) =>
   startInstances(t, 'auction', { count: 2, hasBystanders: IS_FULL_MATRIX, env })
 
 async function post({ url }: Instance, path: string, body: unknown): Promise<[number, unknown]> {
@@ -39,22 +37,23 @@ async function post({ url }: Instance, path: string, body: unknown): Promise<[nu
   return [response.status, await response.json()]
 }
 
-async function start(instance: Instance, id: string, seconds = 3_600): Promise<void> {
-  await http('POST', `${instance.url}/auctions/${id}`, JSON.stringify({ item: `청자 ${id}`, seconds }))
-}
-
 const read = async ({ url }: Instance, id: string): Promise<Auction> =>
   JSON.parse(await http('GET', `${url}/auctions/${id}`))
-const readAll = (instance: Instance) =>
+const readAll = (instance: Instance, ids: string[]) =>
   eventually('all auctions respond', () =>
-    Promise.all(IDS.map((id) => read(instance, id))).catch(() => undefined),
+    Promise.all(ids.map((id) => read(instance, id))).catch(() => undefined),
   )
 
 /** Raises the bids of all auctions, and remembers the highest that was confirmed for each. */
 class Bidder {
-  readonly confirmed = IDS.map(() => 0)
+  readonly confirmed: number[] = []
   readonly failures: unknown[] = []
+  readonly #ids: string[]
   #amount = 0
+
+  constructor(ids: string[]) {
+    this.#ids = ids
+  }
 
   async bid(through: Instance[]): Promise<void> {
     const amount = ++this.#amount
@@ -66,35 +65,33 @@ class Bidder {
       if (result[0] === 200) this.confirmed[i] = amount
       else this.failures.push(result)
     }
-    await Promise.all([...IDS.map(bidOn), sleep(200)])
+    await Promise.all([...this.#ids.map(bidOn), sleep(200)])
   }
 }
 
 test('the auction in memory', { skip }, async (t) => {
-  const instances = await startAuction(t)
+  const instances = await startExample(t)
   const [one, two] = instances
+  const [vase, ids] = await Promise.all([startAuction(one.url), startAuctions(one.url)])
 
-  await t.test('refuses a low bid and a second start with 409', async () => {
-    const bid = (amount: number) => post(two, 'vase/bids', { bidder: '민수', amount })
-    assert.deepEqual(await bid(5), [409, { message: 'This auction is not open.' }])
-    await start(one, 'vase')
+  await t.test('refuses a low bid, and one for an unknown auction, with 409', async () => {
+    const bid = (amount: number, id = vase) => post(two, `${id}/bids`, { bidder: '민수', amount })
+    assert.deepEqual(await bid(5, 'unknown'), [409, { message: 'This auction is not open.' }])
     const statuses = (await Promise.all([bid(5), bid(5)])).map(([status]) => status)
     assert.deepEqual(statuses.sort(), [200, 409])
     assert.deepEqual(await bid(4), [409, { message: 'Bid at least 6.', minimum: 6 }])
-    const again = await post(two, 'vase', { item: 'other', seconds: 1 })
-    assert.deepEqual(again, [409, { message: 'This auction has already started.' }])
-    assert.deepEqual((await read(one, 'vase')).bids, [{ bidder: '민수', amount: 5 }])
+    assert.deepEqual((await read(one, vase)).bids, [{ bidder: '민수', amount: 5 }])
   })
 
   await t.test('takes a repeated bid once, but not that of a namesake', async () => {
-    const bid = (bidderId: string) => post(two, 'vase/bids', { bidder: '민수', bidderId, amount: 6 })
+    const bid = (bidderId: string) => post(two, `${vase}/bids`, { bidder: '민수', bidderId, amount: 6 })
     const statuses = [await bid('a'), await bid('a'), await bid('b')].map(([status]) => status)
     assert.deepEqual(statuses, [200, 200, 409])
-    assert.equal((await read(one, 'vase')).bids.length, 2)
+    assert.equal((await read(one, vase)).bids.length, 2)
   })
 
   await t.test('refuses bad input with 400 or 404', async () => {
-    const before = await read(one, 'vase')
+    const before = await read(one, vase)
     const bodies = [
       ...[null, 'text', [], { bidder: 'Ada', amount: 9, padding: 'x'.repeat(1_000) }],
       ...['9', 9.5, -1, 1e10, null].map((amount) => ({ bidder: 'Ada', amount })),
@@ -102,30 +99,31 @@ test('the auction in memory', { skip }, async (t) => {
       ...['', ' ', 'a\0', '\ud800', '한'.repeat(61), 7].map((bidder) => ({ bidder, amount: 9 })),
     ]
     for (const body of bodies)
-      assert.equal((await post(one, 'vase/bids', body))[0], 400, JSON.stringify(body))
-    assert.equal((await fetch(`${one.url}/auctions/vase/bids`, { method: 'POST', body: '{' })).status, 400)
-    assert.equal((await post(one, 'late', { item: 'x', seconds: 1e15 }))[0], 400)
-    for (const path of ['', '%zz', 'vase/events', 'x'.repeat(101)])
-      assert.equal((await post(one, path, {}))[0], 404, path)
-    assert.deepEqual(await read(one, 'vase'), before)
+      assert.equal((await post(one, `${vase}/bids`, body))[0], 400, JSON.stringify(body))
+    assert.equal((await fetch(`${one.url}/auctions/${vase}/bids`, { method: 'POST', body: '{' })).status, 400)
+    await assert.rejects(startAuction(one.url, 1e15), { actual: 400 })
+    // No caller chooses the ID of a start.
+    for (const path of ['', vase, 'unknown', '%zz/bids', `${vase}/events`, `${'x'.repeat(101)}/bids`])
+      assert.equal((await post(one, path, { item: 'other', seconds: 1 }))[0], 404, path)
+    assert.deepEqual(await read(one, vase), before)
   })
 
   await t.test('fails no bid in a rolling deploy, and ends an auction that nobody calls', async () => {
-    await Promise.all([start(one, 'brief', 3), ...IDS.map((id) => start(one, id))])
-    const bidder = new Bidder()
+    const brief = await startAuction(one.url, 3)
+    const bidder = new Bidder(ids)
     await rollingRestart(instances, (others) => bidder.bid(others))
     assert.deepEqual(bidder.failures, [])
-    const highest = (await readAll(one)).map(({ bids }) => bids[0].amount)
+    const highest = (await readAll(one, ids)).map(({ bids }) => bids[0].amount)
     assert.deepEqual(highest, bidder.confirmed)
-    await eventually('the end', async () => (await read(two, 'brief')).status === 'ended')
-    assert.equal((await post(two, 'brief/bids', { bidder: 'Ada', amount: 1 }))[0], 409)
+    await eventually('the end', async () => (await read(two, brief)).status === 'ended')
+    assert.equal((await post(two, `${brief}/bids`, { bidder: 'Ada', amount: 1 }))[0], 409)
     assertQuiet(instances)
   })
 
   await t.test('loses only the auctions of a killed instance', async () => {
-    const before = await readAll(one)
+    const before = await readAll(one, ids)
     await two.kill()
-    const after = await readAll(one)
+    const after = await readAll(one, ids)
     for (const [i, auction] of after.entries())
       if (auction.status !== 'new') assert.deepEqual(auction, before[i])
     assert.deepEqual(new Set(after.map(({ status }) => status)), new Set(['new', 'open']))
@@ -134,22 +132,19 @@ test('the auction in memory', { skip }, async (t) => {
 
 test('the auction with PostgreSQL', { skip: skip || WITHOUT_POSTGRES }, async (t) => {
   const database = await PostgresServer.start(t)
-  const instances = await startAuction(t, { DATABASE_URL: database.url() })
+  const instances = await startExample(t, { DATABASE_URL: database.url() })
   const [one, two] = instances
-  const bidder = new Bidder()
-  await Promise.all(IDS.map((id) => start(one, id)))
+  const ids = await startAuctions(one.url)
+  const bidder = new Bidder(ids)
 
   async function assertNoBidIsLost(): Promise<void> {
-    for (const [i, { item, bids }] of (await readAll(one)).entries()) {
-      assert.equal(item, `청자 ${IDS[i]}`)
-      assert.ok(bids[0].amount >= bidder.confirmed[i], IDS[i])
+    for (const [i, { item, bids }] of (await readAll(one, ids)).entries()) {
+      assert.equal(item, `청자 ${i}`)
+      assert.ok(bids[0].amount >= bidder.confirmed[i], item)
     }
     // A failure shows neither a stack nor the address of the database.
     for (const failure of bidder.failures.splice(0))
-      assert.match(
-        JSON.stringify(failure),
-        /^\[503,\{"message":"(Try again in a moment|The outcome is unknown\. Check the bids)\."\}\]$/,
-      )
+      assert.deepEqual(failure, [503, { message: 'This is not confirmed. You can safely try again.' }])
     await bidder.bid([one])
     assert.deepEqual(bidder.failures, [], 'bidding continues')
   }
@@ -177,12 +172,12 @@ test('the auction with PostgreSQL', { skip: skip || WITHOUT_POSTGRES }, async (t
   await t.test(
     'refuses late bids, and ends auctions by itself, after all instances were killed',
     async () => {
-      for (const id of ['called', 'silent']) await start(one, id, 2)
+      const [called] = [await startAuction(one.url, 2), await startAuction(one.url, 2)]
       const endsAt = Date.now() + 2_000
       await one.kill()
       await eventually('the deadline', () => Date.now() > endsAt)
       await Promise.all(instances.map((instance) => instance.start()))
-      assert.equal((await post(one, 'called/bids', { bidder: 'Ada', amount: 1 }))[0], 409)
+      assert.equal((await post(one, `${called}/bids`, { bidder: 'Ada', amount: 1 }))[0], 409)
       const ended = "SELECT key FROM folkmoot.folkmoot_objects WHERE state->>'status' = 'ended'"
       await eventually('both have ended', async () => (await sql(database.url(), ended)).length === 2)
       await assertNoBidIsLost()
@@ -202,7 +197,7 @@ async function startBalancer(t: TestContext, instances: Instance[]): Promise<str
 }
 
 test('the page of the auction', { skip: skip || withoutBrowser }, async (t) => {
-  const instances = await startAuction(t)
+  const instances = await startExample(t)
   const url = await startBalancer(t, instances)
   const desktop = await open(t, url)
   const phone = await open(t, url, { viewport: { width: 360, height: 740 }, colorScheme: 'dark' })
@@ -219,10 +214,12 @@ test('the page of the auction', { skip: skip || withoutBrowser }, async (t) => {
     await page.getByRole('button', { name: 'Bid' }).click()
   }
 
-  await t.test('an auction that one page starts appears in the other, as text', async () => {
+  await t.test('an auction that one page starts opens under its link in the other, as text', async () => {
     await desktop.getByLabel('Item').fill(item)
     await desktop.getByLabel('Seconds').fill('7199')
     await desktop.getByRole('button', { name: 'Start' }).click()
+    await desktop.waitForURL(/id=/)
+    await phone.goto(desktop.url())
     await allShow('#item', item)
   })
 
@@ -255,9 +252,10 @@ test('the page of the auction', { skip: skip || withoutBrowser }, async (t) => {
   })
 
   await t.test('follows the bids through a rolling deploy', async () => {
+    const first = new URL(desktop.url()).searchParams.get('id')
     for (const [i, instance] of instances.entries()) {
       await instance.stop()
-      await post(instances[1 - i], 'first/bids', { bidder: 'Ada', amount: 999_999_998 + i })
+      await post(instances[1 - i], `${first}/bids`, { bidder: 'Ada', amount: 999_999_998 + i })
       await allShow('#highest', `999,999,99${8 + i}`)
       await instance.start()
     }
@@ -266,9 +264,9 @@ test('the page of the auction', { skip: skip || withoutBrowser }, async (t) => {
   })
 
   await t.test('names the winner when the time is up, and leads to a new auction', async () => {
-    await start(instances[0], 'brief', 5)
-    assert.equal((await post(instances[0], 'brief/bids', { bidder: '지우', amount: 3 }))[0], 200)
-    for (const page of pages) await page.goto(`${url}/?id=brief`)
+    const brief = await startAuction(instances[0].url, 5)
+    assert.equal((await post(instances[0], `${brief}/bids`, { bidder: '지우', amount: 3 }))[0], 200)
+    for (const page of pages) await page.goto(`${url}/?id=${brief}`)
     await allShow('#winner', 'Sold to 지우.')
     await allShow('#countdown', '0:00')
     assert.equal(await desktop.getByRole('button', { name: 'Bid' }).isVisible(), false)
@@ -279,12 +277,15 @@ test('the page of the auction', { skip: skip || withoutBrowser }, async (t) => {
   await t.test('shows a crash of all instances, and reconnects after the HTTP error of a proxy', async () => {
     await phone.route('**/events', (route) => route.fulfill({ status: 502 }), { times: 1 })
     for (const instance of instances) await instance.kill()
-    await allShow('#connection', 'Reconnecting')
+    await shows(phone, '#connection', 'Reconnecting')
+    await desktop.getByRole('button', { name: 'Start' }).click()
+    await shows(desktop, '#problem', 'The server has not responded')
     await instances[0].start()
+    await desktop.getByRole('button', { name: 'Start' }).click()
     await shows(desktop, '#connection', 'Live')
     // The auction of this page was lost with its process.
     await shows(phone, '#connection', 'Unavailable')
     await phone.reload()
-    await phone.getByRole('button', { name: 'Start' }).waitFor()
+    await shows(phone, '#problem', 'This auction is unknown or unavailable')
   })
 })
