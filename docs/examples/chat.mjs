@@ -1,5 +1,4 @@
 /** A chat whose users do not notice a deployment. Start it with `node run.mjs chat`. */
-import { randomUUID } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -89,10 +88,11 @@ io.on('connection', (socket) => {
   const userId = textOf(socket.handshake.auth.userId, MAX_LENGTH.id)
   let user = textOf(socket.handshake.auth.user, MAX_LENGTH.user) || 'anonymous'
   let entry = online.add(user, userId)
-  socket.on('message', (text, ack) => {
-    if (typeof text !== 'string') return
+  // The sender makes the ID, so that each page shows a repeated message once.
+  socket.on('message', (text, id, ack) => {
+    if (typeof text !== 'string' || typeof id !== 'string') return
     io.emit('message', {
-      id: randomUUID(),
+      id: textOf(id, MAX_LENGTH.id),
       user,
       userId,
       text: shorten(text, MAX_LENGTH.text),

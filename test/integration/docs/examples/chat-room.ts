@@ -1,4 +1,5 @@
 /** The chat example behind its load balancer, and clients that move between the instances as its page does. */
+import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import type { AddressInfo, Server } from 'node:net'
 import { join } from 'node:path'
@@ -53,7 +54,7 @@ export class ChatClient {
   }
 
   async send(text: string): Promise<void> {
-    await this.#connection.socket.emitWithAck('message', text)
+    await this.#connection.socket.emitWithAck('message', text, randomUUID())
   }
 
   close(): void {

@@ -157,27 +157,63 @@ test('tells people apart, and keeps a message until it is confirmed', {
     assert.equal(await message.getAttribute('class'), 'message')
   })
 
-  await t.test('keeps a message that the server has not confirmed', async () => {
+  await t.test('shows an unconfirmed message, and leaves a syllable alone at its confirmation', async () => {
     const field = first.getByLabel('Message', { exact: true })
+    const keyboard = await first.context().newCDPSession(first)
+    const compose = (text: string) =>
+      keyboard.send('Input.imeSetComposition', { text, selectionStart: 1, selectionEnd: 1 })
     const resumes = await Promise.all(room.instances.map((instance) => instance.pause()))
     try {
-      await send(first, 'unconfirmed')
-      assert.equal(await field.inputValue(), 'unconfirmed')
-      await first.getByText('Waiting for the server to confirm').waitFor()
-      assert.equal(await field.inputValue(), 'unconfirmed')
+      await send(first, '하나')
+      await first.locator('.notice').waitFor()
+      for (const text of ['ㄷ', '두']) await compose(text)
     } finally {
       for (const resume of resumes) resume()
     }
-    await eventually('an empty field', async () => (await field.inputValue()) === '')
+    await first.locator('.notice').waitFor({ state: 'detached' })
+    await compose('둘')
+    await keyboard.send('Input.insertText', { text: '둘' })
+    assert.equal(await field.inputValue(), '둘')
+    assert.equal(await first.locator('.message.own', { hasText: '하나' }).count(), 1)
   })
 
   await t.test('says so if the server crashes before it has confirmed a message', async () => {
     await Promise.all(room.instances.map((instance) => instance.pause()))
-    await send(first, 'lost')
+    for (const text of ['lost', '<b>lost too']) await send(first, text)
+    await first.getByText('Sending <b>lost too').waitFor()
     await Promise.all(room.instances.map((instance) => instance.kill()))
-    await first.getByText('The server has not confirmed your message').waitFor()
-    assert.equal(await first.getByLabel('Message', { exact: true }).inputValue(), 'lost')
+    await first.getByText('The server has not confirmed lost').waitFor()
+    await room.instances[0].start()
+    await first.locator('.notice', { hasText: '<b>lost too' }).getByRole('button', { name: 'Repeat' }).click()
+    await first.locator('.message.own', { hasText: '<b>lost too' }).waitFor()
+    assert.deepEqual(await textsOf(first, '.unconfirmed q'), ['lost'])
   })
+})
+
+test('shows a message once that is repeated after a long pause', {
+  skip: skip || withoutBrowser,
+}, async (t) => {
+  const [paused, running] = await startInstances(t, 'chat', { count: 2, hasBystanders: false })
+  const pages = [await open(t, paused.url), await open(t, running.url)]
+  const [writer] = pages
+  for (const page of pages) await page.locator('#count', { hasText: '2' }).waitFor()
+  const resume = await paused.pause()
+  try {
+    await send(writer, '한 번')
+    // The client gives up on its connection after 45 s.
+    await writer.getByText('The server has not confirmed').waitFor()
+    await writer.getByRole('button', { name: 'Repeat' }).click()
+  } finally {
+    resume()
+  }
+  await writer.locator('.message.own').waitFor()
+  // The same text is another message if the user writes it again.
+  for (const text of ['한 번', '끝']) await send(writer, text)
+  for (const page of pages) {
+    await page.locator('.message', { hasText: '끝' }).waitFor()
+    assert.deepEqual(await textsOf(page, '.message .text'), ['한 번', '한 번', '끝'])
+  }
+  assert.deepEqual(await textsOf(writer, '.unconfirmed'), [])
 })
 
 test('shows each message once after a pause of 16 s', { skip: skip || withoutBrowser }, async (t) => {
@@ -205,8 +241,7 @@ test('shows each message once after a pause of 16 s', { skip: skip || withoutBro
   await reader.getByRole('button', { name: 'Send' }).click()
   resume()
 
-  const field = reader.getByLabel('Message', { exact: true })
-  await eventually('an empty field', async () => (await field.inputValue()) === '')
+  await reader.locator('.message.own').waitFor()
   for (const [i, page] of pages.entries()) {
     sent.push(`the last of page ${i}`)
     await send(page, sent[sent.length - 1])
@@ -216,6 +251,9 @@ test('shows each message once after a pause of 16 s', { skip: skip || withoutBro
     assert.deepEqual((await textsOf(page, '.message .text')).sort(), sent.toSorted())
     assert.deepEqual(await textsOf(page, '.notice'), [])
   }
+  // The last two can have the same time.
+  const [read, written] = await Promise.all(pages.map((page) => textsOf(page, '.message .text')))
+  assert.deepEqual(read.slice(0, -2), written.slice(0, -2))
 })
 
 test('follows new messages on a phone, and cleans up names', { skip: skip || withoutBrowser }, async (t) => {
