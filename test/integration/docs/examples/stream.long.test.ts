@@ -69,17 +69,23 @@ test('streams to a browser', { skip: skip || withoutBrowser }, async (t) => {
     await shows(page, status)
   }
   const page = await open(t, gateway.url)
+  const borderColors = () =>
+    page.evaluate<string[]>(
+      `[...document.querySelectorAll('article')].map((card) => getComputedStyle(card).borderColor)`,
+    )
 
   await t.test('shows the whole answer as text', async () => {
     const prompt = '<img src=x onerror=alert(1)> & 한글?'
     await ask(page, prompt, `Finished by ${worker.name}`)
     assertAnswer(String(await page.locator('article p').textContent()), prompt)
+    assert.equal(await page.locator('article h2').textContent(), prompt)
   })
 
   await t.test('takes the longest prompt in Korean, and refuses a longer body', async () => {
     const prompt = '한'.repeat(8_000)
     await ask(page, prompt, 'Finished')
     assertAnswer(String(await page.locator('article:first-child p').textContent()), prompt)
+    assert.equal(await page.evaluate('document.documentElement.scrollWidth'), page.viewportSize()?.width)
     const response = await fetch(`${gateway.url}/answer`, { method: 'POST', body: prompt.repeat(2) })
     assert.equal(response.status, 413)
   })
@@ -96,6 +102,21 @@ test('streams to a browser', { skip: skip || withoutBrowser }, async (t) => {
   await t.test("names the status of a proxy's refusal", async () => {
     await page.route('**/answer', (route) => route.fulfill({ status: 502 }), { times: 1 })
     await ask(page, 'refused', 'HTTP 502')
+  })
+
+  await t.test('says in words why a job has failed, and marks its question', async () => {
+    for (const [reason, text] of [
+      ['no-subscriber', 'no worker is running'],
+      ['full', 'all workers are busy'],
+      ['unreachable', 'no worker could be reached'],
+    ]) {
+      const body = `event: failed\ndata: "${reason}"\n\n`
+      await page.route('**/answer', (route) => route.fulfill({ body }), { times: 1 })
+      await ask(page, `왜 ${reason}?`, `Failed: ${text}`)
+      assert.equal(await page.locator('article:first-child h2').textContent(), `왜 ${reason}?`)
+      const colors = await borderColors()
+      assert.notEqual(colors[0], colors.at(-1), 'it looks like a finished answer')
+    }
   })
 
   await t.test('a line break in a prompt starts no event', async () => {
@@ -131,19 +152,17 @@ test('streams to a browser', { skip: skip || withoutBrowser }, async (t) => {
   await t.test('gives up on a frozen gateway', async () => {
     await ask(page, 'frozen', 'is writing')
     const resume = await gateway.pause()
-    await shows(page, 'Incomplete: the gateway does not respond').finally(resume)
+    await shows(page, 'Failed: the gateway does not respond').finally(resume)
     await logs('has stopped "frozen')
   })
 
   await t.test("reports a worker's crash, and the next job waits for a new worker", async () => {
     await ask(page, 'four', 'is writing')
     await worker.kill()
-    await shows(page, 'Incomplete: the request failed (broken)')
+    await shows(page, 'Failed: the connection to the worker was lost')
     const mark = page.locator('article:first-child > :last-child')
-    assert.equal(await mark.textContent(), 'Incomplete: the request failed (broken)')
-    const colors = await page.evaluate<string[]>(
-      `[...document.querySelectorAll('article')].map((card) => getComputedStyle(card).borderColor)`,
-    )
+    assert.equal(await mark.textContent(), 'Failed: the connection to the worker was lost')
+    const colors = await borderColors()
     assert.notEqual(colors[0], colors.at(-1), 'it looks like a finished answer')
     await ask(page, 'five', 'Waiting')
     env.WORD_MS = '50'
