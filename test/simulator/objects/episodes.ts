@@ -287,7 +287,7 @@ export const EPISODES: Readonly<Record<string, (service: Service) => Promise<voi
       logs.storage.responseLoss = random.next() < 0.5 ? 0.2 : 0
       sim.partition(minority)
       await untilFailed(service, minority[0])
-      await sim.advance(random.next() < 0.5 ? random.below(1_500) : '15s')
+      await sim.advance(random.next() < 0.5 ? random.below(1_500) : '28s')
       sim.heal()
       logs.storage.responseLoss = 0
     })
