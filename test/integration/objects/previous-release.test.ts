@@ -10,6 +10,10 @@ import { PREVIOUS_RELEASE, releasedLibrary, withoutReleased } from '../../suppor
 import { CounterService, expectCount, type Instance, KEYS, untilListed } from './counters-service.ts'
 import { PATIENT } from './instance.ts'
 
+interface Box {
+  value: unknown
+}
+
 test(`holds and moves objects with a Cluster of ${PREVIOUS_RELEASE}, and the other way round`, {
   skip: withoutReleased,
 }, async (t) => {
@@ -32,7 +36,7 @@ test(`holds and moves objects with a Cluster of ${PREVIOUS_RELEASE}, and the oth
   assert.equal((await current.drain()).how, 'done')
 })
 
-test(`exchanges results with Dates with a member of ${PREVIOUS_RELEASE}, in both directions`, {
+test(`exchanges Dates in calls, streams and watches with a member of ${PREVIOUS_RELEASE}, in both directions`, {
   skip: withoutReleased,
 }, async (t) => {
   const library: { Cluster: typeof Cluster } = await import(releasedLibrary())
@@ -41,17 +45,40 @@ test(`exchanges results with Dates with a member of ${PREVIOUS_RELEASE}, in both
   const old = await library.Cluster.create({ ...LOAD_TOLERANT, ...common, nodeName: 'old' })
   t.after(() => old.shutdown())
   const current = await tolerantMember(t, { ...common, nodeName: 'current', seeds: [addressOf(old)] })
-  const methods = { echo: (_: object, value: unknown) => value }
-  const ofOld = addOn.objects(old, 'of-old', { initial: {}, methods })
-  const ofCurrent = objects(current, 'of-current', { initial: {}, methods })
+  const initial: Box = { value: null }
+  const methods = {
+    echo: (_: Box, value: unknown) => value,
+    put: (box: Box, value: unknown) => void Object.assign(box, { value }),
+    read: (box: Box) => box,
+    async *parts(box: Box) {
+      yield box.value
+      yield box
+    },
+  }
+  const ofOld = addOn.objects(old, 'of-old', { initial, methods })
+  const ofCurrent = objects(current, 'of-current', { initial, methods })
   const callers = [
     objects<typeof ofOld>(current, 'of-old'),
     addOn.objects<typeof ofCurrent>(old, 'of-current'),
   ]
   const at = new Date(-1)
-  for (const kind of [...callers, ofCurrent])
-    for (const value of [at, [{ at, name: '민지' }], [at, '\x7f5'], new Map([[1, at]]), 'text ', undefined])
-      assert.deepEqual(await kind.get('방', PATIENT).echo(value), value)
+  const values = [at, [{ at, name: '민지' }], [at, '\x7f5'], new Map([[1, at]]), 'text ', undefined]
+  for (const [i, kind] of [...callers, ofCurrent].entries()) {
+    const key = `방 ${i}`
+    const [box, watch] = [kind.get(key, PATIENT), kind.watch(key).read()]
+    assert.deepEqual((await watch.next()).value, initial)
+    for (const value of values) {
+      assert.deepEqual(await box.echo(value), value)
+      await box.put(value)
+      // A holder keeps the text of a repeated read.
+      for (let read = 0; read < 3; read++) assert.deepEqual(await box.read(), { value })
+      assert.deepEqual((await watch.next()).value, { value })
+      const parts: unknown[] = []
+      for await (const part of kind.stream(key, PATIENT).parts()) parts.push(part)
+      assert.deepEqual(parts, [value, { value }])
+    }
+    await watch.return?.()
+  }
 })
 
 test(`upgrades from ${PREVIOUS_RELEASE} and back under traffic, and loses no call and no state`, {

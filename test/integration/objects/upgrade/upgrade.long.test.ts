@@ -11,7 +11,7 @@ import { BUSY_KEYS, KEYS, LEDGERS, NOTES, Service, WALLETS } from './service.ts'
 /** Each deploy, with the amount of one call in its wallets, and the IDs that their rows then have. */
 const DEPLOYS = [
   { build: 'current', migrations: 1, cents: 100, ids: ['cents'] },
-  { build: 'previous', migrations: 1, cents: 100, ids: null },
+  { build: 'previous', migrations: 1, cents: 100, ids: ['cents'] },
   { build: 'current', migrations: 2, cents: 1_000, ids: ['cents', '십분의 일'] },
 ] as const
 
