@@ -18,7 +18,12 @@ export function decode(text: string): unknown {
   if (text === '') return undefined
   const mark = text.indexOf(TYPES_MARK)
   if (mark < 0) return JSON.parse(text)
-  return restore(JSON.parse(text.slice(0, mark)), JSON.parse(text.slice(mark + 1)), false)
+  return restore(JSON.parse(text.slice(0, mark)), ownFieldsOf(JSON.parse(text.slice(mark + 1))), false)
+}
+
+/** For annotations. A field that they lack must not come from `Object.prototype`, where a method can put any name. */
+export function ownFieldsOf<Fields>(json: Fields): Fields {
+  return Object.setPrototypeOf(Object(json), null)
 }
 
 /**

@@ -123,6 +123,51 @@ for (const mode of MODES)
     })
   })
 
+/** All but the first are also names in the stored annotations. */
+const VOTERS = ['eve', 'values', 'referentialEqualities', 'withoutPrototype', 'migrations', 'ids', 'initial']
+const BALLOTS = { 'an object': { weight: 1 }, 'a primitive': true, 'a list': ['set'], 'a Date': new Date(5) }
+
+for (const mode of MODES)
+  for (const [name, ballot] of Object.entries(BALLOTS))
+    test(`harms no other key when a method puts ${name} on Object.prototype, ${mode}`, async (t) => {
+      const methods = {
+        vote(this: unknown, state, option: string, voter: string, given: unknown) {
+          const { players } = roomOf(state)
+          players[option] ??= {}
+          players[option][voter] = given
+        },
+        text: METHODS.text,
+      } satisfies Methods<Auction>
+      const service = await Auctions.start(t, mode, { methods, idleTimeout: IDLE_TIMEOUT_MS })
+      const keys = KEYS.slice(0, 4)
+      const expected = { top: 0 }
+      const vote = async (voter: string): Promise<void> => {
+        methods.vote(expected, '차', voter, { at: new Date(1) })
+        await service.all(keys, (key) => service.kind.get(key).vote('차', voter, { at: new Date(1) }))
+      }
+      const check = async (): Promise<void> => {
+        for (const text of await service.all(keys, (key) => service.kind.get(key).text()))
+          assert.equal(text, textOf(expected))
+      }
+      await vote('ann')
+      try {
+        for (const voter of VOTERS)
+          await service.run(service.kind.get('other').vote('__proto__', voter, ballot))
+        assert.deepEqual(Object.keys(Object.prototype), VOTERS)
+        await vote('bob')
+        await service.all(keys, (key) => assert.rejects(service.kind.get(key).addAndThrow(), /half done/))
+        await vote('cy')
+        await check()
+        await service.advance(3 * IDLE_TIMEOUT_MS)
+        await vote('dan')
+        assert.deepEqual(await service.run(service.kind.get('plain').note({ tags: {} })), { tags: {} })
+      } finally {
+        for (const voter of VOTERS) Reflect.deleteProperty(Object.prototype, voter)
+      }
+      await service.deploy()
+      await check()
+    })
+
 test('keeps the last accepted state of an object that cannot be encoded when it closes', async (t) => {
   const toJSON = () => assert.fail('the session is closed')
   const load = (state: Auction) => void Object.assign(state, { note: Object.assign(['차'], { toJSON }) })

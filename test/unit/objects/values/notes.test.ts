@@ -16,7 +16,7 @@ test('writes the stored format', () => {
 test('reads its notes apart from the annotations of the state', () => {
   assert.deepEqual(parseState(new Notes(['cents'], { at: 0 }).addTo(encode('state', { at: new Date(0) }))), {
     json: { at: '1970-01-01T00:00:00.000Z' },
-    annotations: { values: { at: ['Date'] }, v: 1 },
+    annotations: { __proto__: null, values: { at: ['Date'] }, v: 1 },
     migrations: 1,
     ids: ['cents'],
     outline: { at: 0 },
