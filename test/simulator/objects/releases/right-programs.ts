@@ -502,6 +502,85 @@ export const PROGRAMS: Record<string, Program> = {
     withInitial({ cents: 0 }, toCents),
     { cents: 700 },
   ],
+  'optional value that is read from rest': [
+    ...withOptional({ email: 'Ada@example.org' }),
+    inSameShape({ n: 0 }, ({ n, ...rest }) => ({ ...rest, n, email: rest.email?.toLowerCase() })),
+    { n: 1, email: 'ada@example.org' },
+  ],
+  'optional values that are read from a clone': [
+    ...withOptional({ tags: '가,나', rank: '3' }),
+    inSameShape({ n: 0 }, (old) => {
+      const next = structuredClone(old)
+      return Object.assign(next, { tags: next.tags?.split(',') ?? [], rank: Number(next.rank ?? 0) })
+    }),
+    { n: 1, tags: ['가', '나'], rank: 3 },
+  ],
+  'nested optional value that is read from a clone': [
+    withInitial({ card: { no: '' } }),
+    set({ card: { no: '1', limit: 5 } }),
+    inSameShape({ card: { no: '' } }, (old) => {
+      const { card } = structuredClone(old)
+      return { ...old, card: { ...card, limit: (card.limit ?? 0) * 100 } }
+    }),
+    { card: { no: '1', limit: 500 } },
+  ],
+  'optional value that is read from rest, with a random default': [
+    ...withOptional({ id: 'MINE' }),
+    inSameShape({ n: 0 }, ({ ...rest }) => ({ ...rest, id: rest.id?.toLowerCase() ?? crypto.randomUUID() })),
+    { n: 1, id: 'mine' },
+  ],
+  'optional value that is read from rest, if another value promises it': [
+    ...withOptional({ email: 'Ada@example.org' }),
+    inSameShape({ n: 0 }, ({ n, ...rest }) => ({ ...rest, n, email: n > 0 ? rest.email.toLowerCase() : '' })),
+    { n: 1, email: 'ada@example.org' },
+  ],
+  'branch that converts to a union': [
+    withInitial({ isDone: false, items: [] }),
+    set({ isDone: true, items: [1] }),
+    withInitial(
+      { status: 'open', items: [] },
+      migration('status', { isDone: false, items: [] }, ({ isDone, items }) =>
+        isDone ? { status: 'closed' } : { status: 'open', items },
+      ),
+    ),
+    { status: 'closed' },
+  ],
+  'Map that becomes a record': [
+    withInitial({ votes: new Map() }),
+    set({ votes: new Map([['차', 1]]) }),
+    withInitial(
+      { votes: {} },
+      migration('record', { votes: new Map() }, (old) => ({ votes: Object.fromEntries(old.votes) })),
+    ),
+    { votes: { 차: 1 } },
+  ],
+  'null that becomes an object': [
+    withInitial({ owner: null }),
+    set({ owner: 'ann' }),
+    inSameShape({ owner: null }, (old) => ({ owner: { id: old.owner } })),
+    { owner: { id: 'ann' } },
+  ],
+  'Date that becomes null or a text, and Map that is cleared': [
+    withInitial({ ranAt: new Date(0), at: new Date(0), index: new Map() }),
+    set({ ranAt: new Date(5), index: new Map([[1, 2]]) }),
+    inSameShape({ ranAt: new Date(0), at: new Date(0), index: new Map() }, ({ ranAt, at }) => ({
+      ranAt: ranAt > 0 ? ranAt : null,
+      at: at.toJSON(),
+      index: undefined,
+    })),
+    { ranAt: new Date(5), at: '1970-01-01T00:00:00.000Z', index: undefined },
+  ],
+  'entry that is emptied after all keys have passed it': [
+    ...seven,
+    withInitial({ cents: 0 }, toCents),
+    set({ note: 'a' }),
+    withInitial(
+      { wallet: { cents: 0 } },
+      migration('cents', {}, (state) => state),
+      toWallet,
+    ),
+    { wallet: { cents: 700 }, note: 'a' },
+  ],
 }
 
 const round = { round: { moves: 0 } }
@@ -532,6 +611,12 @@ export const AMBIGUOUS_PROGRAMS: Record<string, Program> = {
     withInitial({ xp: 0, level: 1 }, migration('l', { xp: 0 }, level)),
     withInitial({ xp: 0, level: 1 }, migration('l', { xp: 0, level: '' }, level)),
     { xp: 4, level: 5 },
+  ],
+  'optional value that is read from rest, and converts like its absence': [
+    ...withOptional({ isPaid: 'no' }),
+    inSameShape({ n: 0 }, ({ ...rest }) => ({ ...rest, isPaid: rest.isPaid === 'yes' })),
+    inSameShape({ n: 0 }, ({ isPaid, ...rest }) => ({ ...rest, isPaid: isPaid === 'yes' })),
+    { n: 1, isPaid: false },
   ],
   'reset of an object with an optional part': [
     withInitial(round),
