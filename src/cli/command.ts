@@ -95,7 +95,7 @@ async function connect(flags: Flags, { env, dial }: CliEnvironment): Promise<Rpc
 
 function hintFor(error: unknown, address: string): string {
   if (messageOf(error).endsWith('connection refused'))
-    return `No agent listens at ${address}. Start one with "folkmoot agent", or name another address with -rpc-addr.`
+    return `No agent listens at ${address}. Call serveAgent() in your service, start "folkmoot agent", or name another address with -rpc-addr.`
   if (error instanceof RpcClosed)
     return `${address} did not respond like an agent. -rpc-addr takes the RPC port, 7373 by default, and not the cluster or HTTP port.`
   return ''

@@ -8,6 +8,8 @@ import type { MessagingRecord } from './records.ts'
 const MAX_UTILIZATION = 0.8
 /** Rates are taken over the readings of this time. */
 const RATE_WINDOW_MS = 12_000
+/** The calls that have waited for a storage return in bursts, until this long after its outage. */
+const RECOVERY_MS = 10_000
 
 export interface LoadFigure {
   readonly label: string
@@ -19,18 +21,22 @@ export interface LoadFigure {
 export class LoadWindow {
   #records: readonly MessagingRecord[] = []
   #hasUsedMessaging = false
+  #outageAt = Number.NEGATIVE_INFINITY
 
   /** There are no figures for a process that has never used messaging, such as an agent. */
-  add(latest: MessagingRecord, hasLinks: boolean): LoadFigure[] {
+  add(latest: MessagingRecord, hasLinks: boolean, hasOutage = false): LoadFigure[] {
     const isRecent = ({ now }: MessagingRecord) => now < latest.now && latest.now - now <= RATE_WINDOW_MS
     this.#records = [...this.#records.filter(isRecent), latest]
     // The memory in use does not show it, since the dashboard's own calls take some.
     this.#hasUsedMessaging ||= hasLinks || latest.requests + latest.handlerWait.count > 0
-    return this.#hasUsedMessaging ? loadFigures(this.#records[0], latest) : []
+    if (hasOutage) this.#outageAt = latest.now
+    const [first] = this.#records
+    return this.#hasUsedMessaging ? loadFigures(first, latest, first.now - this.#outageAt < RECOVERY_MS) : []
   }
 }
 
-function loadFigures(before: MessagingRecord, after: MessagingRecord): LoadFigure[] {
+/** `isNearOutage`: refusals are no overload then, since more instances would not prevent them. */
+function loadFigures(before: MessagingRecord, after: MessagingRecord, isNearOutage: boolean): LoadFigure[] {
   const { usedBytes, limitBytes, utilization } = after.memory
   const seconds = (after.now - before.now) / 1_000
   const rateText = (count: number) => {
@@ -54,8 +60,8 @@ function loadFigures(before: MessagingRecord, after: MessagingRecord): LoadFigur
     {
       label: 'Refused',
       value: rateText(refused),
-      note: refusals.map(({ reason }) => reason).join(', '),
-      trouble: refused > 0 ? 'Requests are refused' : null,
+      note: refused > 0 && isNearOutage ? 'storage outage' : refusals.map(({ reason }) => reason).join(', '),
+      trouble: refused > 0 && !isNearOutage ? 'Requests are refused' : null,
     },
     {
       label: 'Wait for a handler',

@@ -41,6 +41,8 @@ export interface ProcessReader {
   jobs(): readonly JobRecord[]
   presences(): readonly PresenceRecord[]
   objectKinds(): readonly KindRecord[]
+  /** Whether the storage of a kind that this process holds is unavailable. */
+  hasOutage(): boolean
 }
 
 type SampledPart = 'paths' | 'links' | 'load' | 'jobs' | 'presences' | 'kinds'
@@ -71,7 +73,7 @@ export class PageSource implements StreamSource<PageState> {
     this.#samples = {
       paths: list(paths, () => reader.paths()),
       links: list(counts, () => reader.links()),
-      load: often(async () => load.add(await reader.messaging(), this.#hasLinks)),
+      load: often(async () => load.add(await reader.messaging(), this.#hasLinks, reader.hasOutage())),
       jobs: often(() => this.#jobs()),
       presences: often(() => reader.presences()),
       kinds: often(() => reader.objectKinds()),

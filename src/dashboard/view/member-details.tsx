@@ -150,6 +150,12 @@ const CHANGES: Readonly<Record<string, string>> = {
   refuted: 'refuted a suspicion',
 }
 
+/** The evidence of an exit is a sentence already. */
+const SILENCES = new Map([
+  ['silent', 'it stopped responding, and no exit was seen. Its host may be frozen, cut off or down'],
+  ['silent in a roll call', 'it stopped responding together with other members, as in a network partition'],
+])
+
 function Change({ change, accuser, confirmations, evidence, incarnation }: HistoryRecord) {
   return (
     <>
@@ -161,11 +167,7 @@ function Change({ change, accuser, confirmations, evidence, incarnation }: Histo
         </>
       )}
       {confirmations > 0 && `, confirmed by ${confirmations} more`}
-      {evidence !== null && (
-        <>
-          : <Name text={evidence} />
-        </>
-      )}{' '}
+      {evidence !== null && <>: {SILENCES.get(evidence) ?? <Name text={evidence} />}</>}{' '}
       <span class="faint">(incarnation {incarnation})</span>
     </>
   )

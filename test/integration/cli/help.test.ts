@@ -36,7 +36,7 @@ test('prints how to start an agent when none listens', async () => {
   const { stdout, stderr, exit } = await run('folkmoot', ['members', '-rpc-addr=127.0.0.1:1'])
   // Scripts compare this line with that of Serf.
   assert.equal(stdout, 'Error connecting to Serf agent: dial tcp 127.0.0.1:1: connect: connection refused\n')
-  assert.match(stderr, /Start one with "folkmoot agent"/)
+  assert.match(stderr, /Call serveAgent\(\) in your service, start "folkmoot agent"/)
   assert.equal(exit, 1)
 })
 

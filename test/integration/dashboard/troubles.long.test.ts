@@ -3,9 +3,12 @@
  * With INCIDENT_SCREENSHOTS, the tests write pictures into that directory.
  */
 import assert from 'node:assert/strict'
+import { fork } from 'node:child_process'
+import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Cluster } from 'folkmoot'
 import { type ObjectStorage, objects } from 'folkmoot/objects'
 import { postgres } from 'folkmoot/postgres'
@@ -17,13 +20,16 @@ import { findingsOf } from '../../../src/links/monitoring/job-findings.ts'
 import { describeTrouble, TROUBLES, type Trouble } from '../../../src/objects/troubles.ts'
 import { checkout } from '../../support/checkout.ts'
 import { eventually } from '../../support/eventually.ts'
-import { tolerantMember } from '../../support/members.ts'
+import { addressOf } from '../../support/local.ts'
+import { startMember, tolerantMember } from '../../support/members.ts'
+import { freeze, kill, killAtExit } from '../../support/processes/child-process.ts'
 import { PostgresServer, WITHOUT_POSTGRES } from '../../support/servers/postgres-server.ts'
 import { open, withoutBrowser } from './browser.ts'
 import { HEALTHY_KIND, simulateIncident } from './incident.ts'
-import { recordTexts, serve } from './served.ts'
+import { recordTexts, rowOf, seen, serve } from './served.ts'
 
 const LAPTOP = { viewport: { width: 1_366, height: 650 } }
+const OUTAGE_MS = 30_000
 const KEYS = Array.from({ length: 24 }, (_, i) => `고객-${i}`)
 
 const hold = (cluster: Cluster, storage: ObjectStorage) =>
@@ -55,6 +61,17 @@ async function startService(t: TestContext) {
   const { address, port } = gateway.localMember()
   const member = (nodeName: string) => tolerantMember(t, { nodeName, seeds: [`${address}:${port}`] })
   return { database, pool, storage, gateway, wallets, member }
+}
+
+/** `web-1` is in this process and `web-2` in another. Both hold carts in memory. */
+async function startWithHolder(t: TestContext) {
+  const cluster = await startMember(t, { nodeName: 'web-1' })
+  const carts = objects(cluster, 'carts', { initial: { items: 0 }, methods: { add: (cart) => ++cart.items } })
+  const child = fork(new URL('./holder-program.js', import.meta.url), [addressOf(cluster)])
+  killAtExit(child)
+  t.after(() => kill(child))
+  await once(child, 'message')
+  return { cluster, carts, child }
 }
 
 test('each trouble has its effect and its remedy on the page, and its title in the manual', {
@@ -195,4 +212,52 @@ describe('a service with a gateway', { skip: withoutBrowser || WITHOUT_POSTGRES 
     await wallets.get('first', { timeout: 60_000 }).add()
     await troubleOn(ofGateway).filter({ hasText: 'The storage' }).waitFor({ state: 'detached' })
   })
+
+  test('reports no overload when the storage returns after 30 s, under 80 calls a second', async (t) => {
+    const { database, pool, storage, wallets, member } = await startService(t)
+    const holders = [await member('holder-1'), await member('holder-2')]
+    t.after(() => pool.end())
+    const callers = [wallets, ...holders.map((holder) => hold(holder, storage))]
+    await wallets.get('first').add()
+    const pages = await Promise.all(
+      holders.map(async (holder) => open(t, (await serve(t, holder)).url, LAPTOP)),
+    )
+    const headers = await Promise.all(pages.map((page) => recordTexts(page, '.troubles')))
+    const calls: Promise<unknown>[] = []
+    // The calls of one key are repeated together, so few keys cause the largest bursts.
+    const call = () => callers[calls.length % 3].get(KEYS[calls.length % 4]).add()
+    const traffic = setInterval(() => calls.push(call().catch(() => undefined)), 1_000 / 80)
+    t.after(() => clearInterval(traffic))
+
+    await database.crash()
+    await sleep(OUTAGE_MS)
+    await database.restart()
+    // Only some bursts make a repeat late. This request certainly is, since the thread is blocked meanwhile.
+    for (const holder of holders) {
+      await eventually('the storage', async () => /^ok /.test(await doctor(holder)))
+      holder.subscribe('block', () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 200))
+      const request = (timeout: number) => holder.request(holder.localMember().name, 'block', '', { timeout })
+      await Promise.allSettled([request(5_000), request(5_000), request(100)])
+    }
+    clearInterval(traffic)
+    await Promise.all(calls)
+    for (const [i, page] of pages.entries()) {
+      await page.locator('#load dd', { hasText: /storage outage|deadline/ }).waitFor()
+      await troubleOn(page).waitFor({ state: 'detached' })
+      assert.match((await headers[i]()).join(), /object kind/)
+      assert.doesNotMatch((await headers[i]()).join(), /overload/)
+    }
+  })
+})
+
+test('says in a sentence why a frozen member was declared failed', { skip: withoutBrowser }, async (t) => {
+  const { cluster, child } = await startWithHolder(t)
+  const page = await open(t, (await serve(t, cluster)).url, LAPTOP)
+  await freeze(child)
+  await seen(page, 'web-2', 'failed')
+  await rowOf(page, 'web-2').click()
+  assert.match(
+    String(await page.locator('.details li', { hasText: 'declared failed' }).textContent()),
+    /declared failed by web-1: it stopped responding, and no exit was seen\. Its host may be frozen/,
+  )
 })

@@ -47,6 +47,20 @@ test('raises no alarm for refusals of the past', () => {
   ])
 })
 
+test('takes no refusal for an overload until 10 s after an outage of the storage', () => {
+  const window = new LoadWindow()
+  const refusedAt = (second: number, hasOutage = false) =>
+    window.add({ ...BEFORE, now: 1_000 * second, refused: { deadline: second } }, true, hasOutage)[1]
+  refusedAt(0)
+  assert.equal(refusedAt(1).trouble, 'Requests are refused')
+  // The refusals of the tenth second stay in the window for 12 s.
+  for (let second = 2; second < 30 + 10 + 12; second++) {
+    const { value, note, trouble } = refusedAt(second, second <= 30)
+    assert.deepEqual([value, note, trouble], ['1/s', 'storage outage', null], `at ${second} s`)
+  }
+  assert.equal(refusedAt(52).trouble, 'Requests are refused')
+})
+
 test('has no rates at the first reading', () => {
   assert.deepEqual(lines(BEFORE).slice(0, 2), ['Accepted requests: –', 'Refused: –'])
 })

@@ -23,6 +23,7 @@ async function sourceOf(members: readonly Member[]) {
     jobs: () => [],
     presences: () => [],
     objectKinds: () => [],
+    hasOutage: () => false,
   })
   await Promise.all(source.refresh())
   source.isReady = true
