@@ -1,11 +1,13 @@
 /**
  * The troubles of a kind, as the dashboard words them. They have no keys and no texts of errors, which only the log
- * and `doctor` show. The troubleshooting guide has a row for each title.
+ * and `doctor` show. No remedy needs `doctor`, which works only for a service that calls `serveAgent()`.
  */
 import type { KindFinding } from '../cluster/messaging/object-kinds.ts'
 import { NEWER_CODE } from './errors.ts'
 
-const SEE_DOCTOR = 'Run folkmoot doctor'
+/** A trouble that calls keep meeting shows no age. */
+const MIN_SHOWN_AGE_MS = 5_000
+const SEE_FAILURES = 'Find the keys and the error in the log, or in your listener of handler-failed'
 
 export const TROUBLES = {
   noHolder: {
@@ -15,13 +17,13 @@ export const TROUBLES = {
   },
   outage: {
     title: 'The storage is unavailable',
-    effect: 'Calls wait for it, and fail at their timeout',
-    remedy: `Check the database. ${SEE_DOCTOR} for the error`,
+    effect: 'Calls wait for it until their timeout, and then fail with timeout or full',
+    remedy: 'Check the database. The log of a holder has the error',
   },
   storageSetup: {
     title: 'The storage is not set up correctly',
     effect: 'Calls can miss a stored state, or overwrite a manual change',
-    remedy: `${SEE_DOCTOR} for the setting to repair`,
+    remedy: 'Repair that in the database',
   },
   failedWrites: {
     title: 'Writes to the storage fail',
@@ -41,12 +43,12 @@ export const TROUBLES = {
   unsaved: {
     title: 'Objects cannot be saved',
     effect: 'The changes of their calls are lost if this process ends',
-    remedy: `${SEE_DOCTOR} for the keys and the error`,
+    remedy: SEE_FAILURES,
   },
   hung: {
     title: 'Objects hang',
     effect: 'Their calls wait, and fail at their timeout',
-    remedy: `${SEE_DOCTOR} for the keys, and restart this process`,
+    remedy: 'Find the keys in the log, and restart this process',
   },
   awaitedHolder: {
     title: 'Keys wait for a holder that was declared failed',
@@ -56,7 +58,7 @@ export const TROUBLES = {
   agreement: {
     title: 'Keys wait for another process',
     effect: 'Calls of keys that are not open wait, and fail at their timeout',
-    remedy: `${SEE_DOCTOR} for its name, and restart it if it is blocked`,
+    remedy: 'Find its name in the log, and restart it if it is blocked',
   },
   newer: {
     title: 'States have passed a migration that their holder lacks',
@@ -66,7 +68,7 @@ export const TROUBLES = {
   failingAlarms: {
     title: 'Alarms keep failing',
     effect: 'Calls see states on which the alarm has not run',
-    remedy: `${SEE_DOCTOR} for the keys and the error`,
+    remedy: SEE_FAILURES,
   },
   overdueAlarms: {
     title: 'Alarms are overdue',
@@ -86,7 +88,7 @@ export const TROUBLES = {
   failedCalls: {
     title: 'Calls have failed at a holder',
     effect: 'Further calls of these keys can fail too',
-    remedy: 'Open the dashboard of that holder, or run folkmoot doctor there',
+    remedy: 'Open the dashboard of that holder, or read its log',
   },
 } as const
 
@@ -96,9 +98,17 @@ export interface Finding extends KindFinding {
   readonly trouble: Trouble
   /** A sentence with the number of affected keys or calls. */
   readonly extent?: string | undefined
+  /** For a trouble that only calls can show: how long ago the last one has met it. */
+  readonly ageMs?: number
 }
 
-export function describeTrouble({ trouble, extent }: Pick<Finding, 'trouble' | 'extent'>): string {
+export type Description = Pick<Finding, 'trouble' | 'extent' | 'ageMs'>
+
+export function ageText(ageMs = 0): string {
+  return ageMs < MIN_SHOWN_AGE_MS ? '' : ` (last seen ${Math.floor(ageMs / 1_000)} s ago)`
+}
+
+export function describeTrouble({ trouble, extent, ageMs }: Description): string {
   const { title, effect, remedy } = TROUBLES[trouble]
-  return `${title}. ${effect}. ${extent === undefined ? '' : `${extent}. `}${remedy}.`
+  return `${title}${ageText(ageMs)}. ${effect}. ${extent === undefined ? '' : `${extent}. `}${remedy}.`
 }

@@ -1,6 +1,6 @@
 /**
- * What a trouble of jobs, presences or the load means for calls, and what to do. The troubleshooting guide has a row
- * for each title. The troubles of objects, and the other findings of jobs, arrive with their advice.
+ * What a trouble of jobs, presences or the load means for calls, and what to do. The troubles of objects, and the
+ * other findings of jobs, arrive with their advice.
  */
 export const ADVICE = {
   'failing worker': {

@@ -42,7 +42,7 @@ export class CallFailures {
 
   /** A holder has returned a call, since its storage is unavailable. */
   onOutage(member: string, detail: string): void {
-    if (member !== this.#ownHolder) Object.assign(this.#note('outage', member, member), { detail })
+    if (member !== this.#ownHolder) this.#note('outage', member, member).detail = detail
   }
 
   onFailed(key: string, { member, reason, cause, mayHaveRun, message }: RequestFailed): void {
@@ -74,7 +74,8 @@ export class CallFailures {
   findings(): Finding[] {
     return CAUSES.flatMap((cause) => {
       const incident = this.#current(cause)
-      return incident === undefined ? [] : [findingOf(cause, incident)]
+      if (incident === undefined) return []
+      return [{ ...findingOf(cause, incident), ageMs: this.#clock.now() - incident.lastAt }]
     })
   }
 

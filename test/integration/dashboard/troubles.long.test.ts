@@ -5,7 +5,6 @@
 import assert from 'node:assert/strict'
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
-import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -18,7 +17,6 @@ import { diagnose } from '../../../src/agent/commands/doctor.ts'
 import { ADVICE } from '../../../src/dashboard/page/advice.ts'
 import { findingsOf } from '../../../src/links/monitoring/job-findings.ts'
 import { describeTrouble, TROUBLES, type Trouble } from '../../../src/objects/troubles.ts'
-import { checkout } from '../../support/checkout.ts'
 import { eventually } from '../../support/eventually.ts'
 import { addressOf } from '../../support/local.ts'
 import { startMember, tolerantMember } from '../../support/members.ts'
@@ -74,7 +72,7 @@ async function startWithHolder(t: TestContext) {
   return { cluster, carts, child }
 }
 
-test('each trouble has its effect and its remedy on the page, and its title in the manual', {
+test('each trouble has its effect and its remedy on the page', {
   skip: withoutBrowser,
 }, async (t) => {
   const sim = simulateIncident()
@@ -125,13 +123,13 @@ test('each trouble has its effect and its remedy on the page, and its title in t
   const page = await open(t, (await serve(t, sim.cluster)).url)
   await page.getByText('Responses are dropped').waitFor()
   const texts = await page.locator('.process :is(.problem, [data-level])').allTextContents()
-  const manual = readFileSync(join(checkout, 'docs/guide/troubleshooting.md'), 'utf8')
   for (const { title, effect, remedy } of all) {
     const text = texts.find((one) => one.startsWith(title)) ?? assert.fail(`the page lacks "${title}"`)
     assert.match(effect, /call|job|request|read/i, title)
     assert.ok(text.includes(effect), `${text} lacks its effect`)
     assert.ok(text.includes(remedy), `${text} lacks its remedy`)
-    assert.ok(manual.includes(`\n| ${title} | `), `the manual lacks "${title}"`)
+    // The command needs an agent, or a service that calls `serveAgent()`.
+    assert.doesNotMatch(text, /doctor/)
   }
   await page.getByRole('button', { name: 'overload' }).click()
   await takePicture(page, 'all-troubles')
@@ -207,8 +205,13 @@ describe('a service with a gateway', { skip: withoutBrowser || WITHOUT_POSTGRES 
     for (const rate of await rates()) assert.ok(!(Number.parseFloat(rate.replace(',', '')) > 40), rate)
     assert.doesNotMatch((await headers()).join(), /overload/)
 
-    await database.restart()
     await Promise.all(calls)
+    await database.restart()
+    // Without calls, the gateway cannot tell that the outage has ended.
+    await troubleOn(ofHolder).waitFor({ state: 'detached' })
+    await shows(ofGateway, /^The storage is unavailable \(last seen \d+ s ago\)\. /)
+    await takePicture(ofGateway, 'outage-age')
+    assert.match(await doctor(gateway), / \(last seen \d+ s ago\)$/)
     await wallets.get('first', { timeout: 60_000 }).add()
     await troubleOn(ofGateway).filter({ hasText: 'The storage' }).waitFor({ state: 'detached' })
   })
@@ -260,4 +263,23 @@ test('says in a sentence why a frozen member was declared failed', { skip: witho
     String(await page.locator('.details li', { hasText: 'declared failed' }).textContent()),
     /declared failed by web-1: it stopped responding, and no exit was seen\. Its host may be frozen/,
   )
+})
+
+test('names the holder for which keys wait, on the page and in doctor', {
+  skip: withoutBrowser,
+}, async (t) => {
+  const { cluster, carts, child } = await startWithHolder(t)
+  for (const key of KEYS) await carts.get(key).add()
+  const page = await open(t, (await serve(t, cluster)).url, LAPTOP)
+  await freeze(child)
+  await shows(page, 'Keys wait')
+  const [text, diagnosis] = await Promise.all([troubleOn(page).textContent(), doctor(cluster)])
+  await takePicture(page, 'awaiting')
+  assert.match(
+    String(text),
+    /^Keys wait for a holder that was declared failed\. .*"web-2".* paused or cut off/,
+  )
+  assert.match(diagnosis, /^warning kind "carts": keys wait for "web-2", which was declared failed/)
+  await troubleOn(page).waitFor({ state: 'detached' })
+  assert.match(await doctor(cluster), /^ok /)
 })

@@ -31,7 +31,7 @@ test('a gateway reports an outage at once, counts its failed calls, and needs on
   storage.isDown = false
   await sim.advance('5s')
   await scene.callAll(gateway, [KEYS[0]])
-  assert.match(troubleOf(gateway), /^The storage is unavailable/)
+  assert.match(troubleOf(gateway), /^The storage is unavailable \(last seen 5 s ago\)\. /)
   await scene.callAll(gateway, [KEYS[holders.findIndex((name) => name !== holders[0])]])
   assert.equal(troubleOf(gateway), '')
 })
@@ -97,8 +97,25 @@ test('other failures are a warning for a minute, or until their keys respond', a
   assert.equal(troubleOf(gateway), '')
 
   await hang(gateway, ['three'])
-  await sim.advance('59s')
-  assert.match(troubleOf(gateway), / 1 call\(s\)/)
+  await sim.advance('4s')
+  assert.doesNotMatch(troubleOf(gateway), /ago/)
+  await sim.advance('55s')
+  assert.match(troubleOf(gateway), /^Calls have failed at a holder \(last seen 59 s ago\)\. .* 1 call\(s\)/)
+  assert.match((await sim.settled(kindOf(gateway).findings()))[0].text, / \(last seen 59 s ago\)$/)
   await sim.advance('2s')
   assert.equal(troubleOf(gateway), '')
+})
+
+test('a holder shows the age of its last failed write, and the fault of its setup', async (t) => {
+  const { scene, sim, storage, holders } = await startStored(t, 1)
+  const [holder] = holders
+  storage.write = async (_, changes) => changes.map(() => new Error('the row is too large'))
+  for (const key of ['one', '둘']) {
+    await scene.callAll(holder, [key])
+    assert.match(troubleOf(holder), /^Writes to the storage fail\. /)
+    await sim.advance('30s')
+    assert.match(troubleOf(holder), /^Writes to the storage fail \(last seen (29|30) s ago\)\. /)
+  }
+  Object.assign(storage, { problem: 'The trigger is missing.' })
+  assert.match(troubleOf(holder), /^The storage is not set up .* The trigger is missing\. Repair/)
 })
