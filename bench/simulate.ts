@@ -125,6 +125,9 @@ function playAll(): void {
 }
 
 const { members, nodes, campaign, scenario, repeat, tries = repeat, seed = '1', out } = values
+const unused = (['set', 'compare', 'profile'] as const).find((flag) => values[flag] !== undefined)
+if (unused !== undefined && members === undefined && (nodes === undefined || campaign !== undefined))
+  usage.fail(`--${unused} needs --members, since random scenarios choose their own options`)
 if (members !== undefined) {
   const other = (['nodes', 'campaign', 'seeds', 'replay'] as const).find((flag) => values[flag] !== undefined)
   if (other !== undefined) usage.fail(`--members cannot be combined with --${other}`)

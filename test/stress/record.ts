@@ -84,7 +84,7 @@ export interface Recovery {
 }
 
 /** What a scenario adds to its section of the report. */
-export type Figures = Pick<SectionResult, 'method' | 'plots' | 'summary' | 'configurations'>
+export type Figures = Pick<SectionResult, 'method' | 'plots' | 'summary' | 'configurations' | 'settings'>
 
 /** More failures are counted and not kept. */
 const MAX_FAILURES = 20_000

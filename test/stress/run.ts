@@ -166,7 +166,9 @@ function repeatCommand({ name, seed }: ScenarioResult): string {
   const options = [
     flags.for !== undefined && `--for ${flags.for}`,
     steps !== undefined && `--steps ${steps}`,
-    ...(name === 'size' ? sizeFlags : []).map((flag) => `--${flag} ${quoted(String(flags[flag]))}`),
+    ...(name === 'size' ? sizeFlags : []).flatMap((flag) =>
+      [flags[flag] ?? []].flat().map((text) => `--${flag} ${quoted(text)}`),
+    ),
     flags.loopback && '--loopback',
     flags.package !== root && `--package ${JSON.stringify(flags.package)}`,
   ]

@@ -68,6 +68,7 @@ describe('--members', { concurrency: 2, skip: process.platform !== 'linux' }, ()
     for (const { verdict } of rules.slice(0, -1)) assert.equal(verdict, 'met', output)
     assert.equal(status === 0, rules[6].verdict === 'met', output)
     assertPlotted(results[1], ['joins', 'kill', 'replacements', 'lost host', 'partition', 'healing'])
+    assert.deepEqual(results[1].settings, { members: '12', for: '4' })
     assert.doesNotMatch(JSON.stringify([results, serf]), /Serf/)
   })
 
@@ -75,8 +76,13 @@ describe('--members', { concurrency: 2, skip: process.platform !== 'linux' }, ()
     test(`${script} gives the members a key and the options of --set`, async (t) => {
       const source =
         'export const Cluster={create(options){console.error(JSON.stringify(options));process.exit(1)}}'
-      const { output } = await run(t, script, '--set gossipNodes=5', `data:text/javascript,${source}`)
-      assert.match(output, /"encryptionKeys":\["[^"]{44}"\],"gossipNodes":5,/)
+      const { output } = await run(
+        t,
+        script,
+        '--set gossipNodes=5 --set tcpTimeout=2s',
+        `data:text/javascript,${source}`,
+      )
+      assert.match(output, /"encryptionKeys":\["[^"]{44}"\],"gossipNodes":5,"tcpTimeout":2000,/)
     })
 
   test('stress does not blame Folkmoot for a process that the kernel kills', async (t) => {
@@ -91,6 +97,7 @@ describe('--members', { concurrency: 2, skip: process.platform !== 'linux' }, ()
     const { status, output, results } = await run(t, '../../bench/run.js', flags)
     assert.equal(status, 0, output)
     const [result] = results
+    assert.deepEqual(result.settings, { quick: 'true', members: '12', limit: '120', suspicionMult: '20' })
     for (const part of ['CPU ms/s', 'MiB', 'killed', 'replaced', 'a host is lost'])
       assert.ok(figureOf(result, part) > 0, `${part}: ${output}`)
     assert.ok(figureOf(result, 'user events') >= 0, output)

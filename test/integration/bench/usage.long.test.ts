@@ -40,6 +40,7 @@ const WRONG_FLAGS: Record<string, [flags: string, reason: RegExp][]> = {
     ['--sead 1', /--sead/],
     ['--members 12 --set suspicionMul=2', /did you mean suspicionMult/],
     ['--members 12 --compare loss=200%', /a loss is a share/],
+    ['--seeds 1..2 --set buddy=false', /--set needs --members/],
     ['--campaign 1..x', /--campaign must be a whole number/],
     ['--nodes 3 --scenario nothing', /no scenario nothing/],
     ['--members 1.5', /--members must be a whole number of at least 2, not 1.5/],
@@ -77,12 +78,12 @@ for (const [script, cases] of Object.entries(WRONG_FLAGS)) {
 function simulate(t: TestContext, flags: string, ...more: string[]) {
   const folder = mkdtempSync(join(tmpdir(), 'folkmoot-simulate-'))
   t.after(() => rmSync(folder, { recursive: true }))
-  const { status, stderr } = run('simulate', `--members 10 ${flags}`, ...more, '--out', folder)
+  const { status, stdout, stderr } = run('simulate', `--members 10 ${flags}`, ...more, '--out', folder)
   assert.equal(status, 0, stderr)
   const file = join(folder, 'report.json')
   const { results, comparisons = [] } = readReport(file)
   const differences = comparisons.flatMap(({ rows }) => rows.map((row) => [row.measurement, row.difference]))
-  return { file, stderr, result: results[0], differences: Object.fromEntries(differences) }
+  return { folder, file, stdout, stderr, result: results[0], differences: Object.fromEntries(differences) }
 }
 
 test('simulate reports a kill, a lost host and a deploy for --members', (t) => {
@@ -127,6 +128,18 @@ test('simulate finds no real difference between two runs of one configuration', 
   const { file } = simulate(t, '--scenario lost-host')
   const { differences } = simulate(t, '--scenario lost-host --seed 2 --compare', file)
   assert.deepEqual(Object.values(differences), ['within the noise', 'within the noise', 'within the noise'])
+})
+
+test('simulate adds up repeated flags, and names what differs from a saved run', (t) => {
+  const flags = '--scenario lost-host --tries 1'
+  const once = simulate(t, flags, '--set', 'suspicionMult=12,probeInterval=2000')
+  const twice = simulate(t, flags, '--set', 'suspicionMult = 12', '--set', 'probeInterval=2s')
+  assert.deepEqual(twice.result.summary, once.result.summary)
+  const { stdout } = simulate(t, `${flags} --set members=8,probeInterval=2s --loss 1% --compare`, once.folder)
+  assert.match(
+    stdout,
+    /had 10 members, `loss=0`, `suspicionMult=12`\. This run has 8 members, `loss=0.01`, the default `suspicionMult`\.$/m,
+  )
 })
 
 test('the jobs of the workflow run each file once', () => {

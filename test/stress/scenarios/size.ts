@@ -6,7 +6,7 @@ import { completionCell, courseOf } from '../../support/large/cells.ts'
 import { MachineLimit } from '../../support/large/pack.ts'
 import { defaultJoinRate, runTrial, type Trial, type TrialOrder } from '../../support/large/trial.ts'
 import { wasSaturated } from '../../support/large/verdict.ts'
-import { DEFAULT_CONFIGURATION, describeOptions } from '../../support/report/configurations.ts'
+import { DEFAULT_CONFIGURATION, describeOptions, settingsOf } from '../../support/report/configurations.ts'
 import type { Cell, Configuration } from '../../support/report/report.ts'
 import { formatNumber, spreadOf } from '../../support/report/statistics.ts'
 import { wrongEntriesPlot } from '../../support/report/wrong-entries.ts'
@@ -156,6 +156,11 @@ export const size: Scenario = {
     }
     try {
       const runs: Run[] = []
+      const settings = settingsOf({
+        members,
+        for: duration / 1_000,
+        ...configurations[0].options,
+      })
       for (let round = 0; round < tries; round++) {
         // They take turns to be first, so that a change in the machine's speed affects both.
         for (const configuration of round % 2 === 0 ? configurations : configurations.toReversed()) {
@@ -164,7 +169,7 @@ export const size: Scenario = {
           const { measurements } = await runTrial(orderOf(members, duration, configuration))
           runs.push({ label, measurements })
           judge(record, members, { label, measurements })
-          record.figures = figuresOf(members, configurations, runs)
+          record.figures = { ...figuresOf(members, configurations, runs), settings }
         }
       }
     } catch (error) {

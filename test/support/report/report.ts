@@ -60,6 +60,8 @@ export interface SectionResult {
   summary?: Table['rows']
   /** For a test of the user's size: the columns of `summary` that are Folkmoot's configurations. */
   configurations?: string[]
+  /** The sizes and options with which it was measured, as JSON. A comparison names those that differ. */
+  settings?: Record<string, string>
 }
 
 export interface Configuration {

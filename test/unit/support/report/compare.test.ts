@@ -57,6 +57,22 @@ test('pairs the figures of a configuration with those of the same name in a save
   ])
 })
 
+for (const [kind, result] of [
+  ['a test of a size', { ...EMPTY, configurations: ['a'] }],
+  ['another section', EMPTY],
+] satisfies [string, Result][])
+  test(`names each setting in which a saved run of ${kind} differs`, () => {
+    const before = { members: '37', loss: '0', suspicionMult: '9' }
+    const noteFor = (settings: Record<string, string>, then: Result = { ...result, settings: before }) =>
+      comparisonsOf([{ ...result, settings }], saved(then))[0].note
+    assert.equal(
+      noteFor({ members: '12', loss: '0', buddy: 'false' }).split('The settings differ. ')[1],
+      'The saved run had 37 members, `suspicionMult=9`, the default `buddy`. This run has 12 members, the default `suspicionMult`, `buddy=false`.',
+    )
+    assert.doesNotMatch(noteFor(before), /settings/)
+    assert.match(noteFor(before, { ...result, method: '37 members.' }), /may differ. It says: 37 members.$/)
+  })
+
 test('says that a saved run lacks a section', () => {
   assert.match(comparisonsOf([EMPTY], saved({ ...EMPTY, name: 'two' }))[0].note, /has not measured this/)
 })
