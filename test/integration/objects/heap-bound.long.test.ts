@@ -10,6 +10,14 @@ import { objects } from 'folkmoot/objects'
 const logger = { debug() {}, info() {}, warn() {}, error() {} }
 const cluster = await Cluster.create({ bind: '127.0.0.1:0', threads: 'none', logger })
 const opened = new WeakSet()
+/** The euro sign makes a text take two bytes for each character. */
+const SORTS = {
+  records: (index) => Array.from({ length: 200 }, (_, i) => ({ id: i, name: '€ ' + String(index).padEnd(26, 'x') })),
+  Korean: (index) => String(index).padEnd(10_000, '가'),
+  fractions: (index) => ['€', Array.from({ length: 2_000 }, (_, i) => index + 1 / (i + 3))],
+  escapes: (index) => ('€' + index).padEnd(10_000, '\\0'),
+  annotations: (index) => ({ [('€' + index).padEnd(5_000, 'k')]: new Array(50).fill(undefined) }),
+}
 const pages = objects(cluster, 'pages', {
   idleTimeout: Infinity,
   initial: { text: '' },
@@ -25,6 +33,8 @@ const pages = objects(cluster, 'pages', {
       page.text = text
       throw new RangeError('half done')
     },
+    read: (page) => page,
+    fill: (page, sort, index) => void (page.text = SORTS[sort](index)),
     issue: (page, count) => void (page.codes = Array.from({ length: count }, () => crypto.randomUUID())),
   },
 })
@@ -76,6 +86,46 @@ console.log((usedBytes() - before) / 50_000)`)
   // In its pieces, an ID takes about 450 bytes.
   assert.ok(Number(output) < 150, `an ID of 36 characters takes ${output} bytes`)
 })
+
+test('adds at most 21 KiB to a state of 10 KiB that is read again and again', async () => {
+  const output = await outputOf(`const each = async (call) => {
+  for (let i = 0; i < 500; i++) await call(pages.get('page' + i), i)
+}
+await each((page, i) => page.fill('records', i).then(page.read))
+const [before, { length }] = [usedBytes(), JSON.stringify(await pages.get('page0').read())]
+await each((page) => page.read().then(() => page.read()))
+console.log(length, (usedBytes() - before) / 500)`)
+  const [length, added] = output.split(' ').map(Number)
+  assert.ok(length > 9_500 && length <= 10_240, `a state has ${length} characters`)
+  assert.ok(added > length && added <= 21 * 1_024, `reads have added ${added} bytes to a state`)
+})
+
+test('closes none of the states that fill three quarters of the bound, when it keeps their texts', async () => {
+  const opens = await outputOf(`let opens = 0
+for (let round = 0; round < 2; round++)
+  for (let i = 0; i < 125; i++) {
+    const page = pages.get('page' + i)
+    opens += await page.write('x'.repeat(100_000))
+    for (let read = 0; read < 3; read++) await page.read()
+    await new Promise((resolve) => setImmediate(resolve))
+  }
+console.log(opens)`)
+  assert.equal(opens, '125')
+})
+
+for (const sort of ['records', 'Korean', 'fractions', 'escapes', 'annotations'])
+  test(`survives repeated reads of all its states in a small heap, with ${sort}`, async () => {
+    // They exceed the bound on open objects.
+    const program = `let reads = 0
+for (let i = 0; i < 500; i++) {
+  const page = pages.get('page' + i)
+  await page.fill('${sort}', i)
+  for (let read = 0; read < 3; read++) await page.read().then(() => reads++)
+  await new Promise((resolve) => setImmediate(resolve))
+}
+console.log(reads)`
+    assert.equal(await outputOf(program, '--max-old-space-size=64'), '1500')
+  })
 
 for (const { setting, flag, before, limit } of [
   {
