@@ -6,6 +6,7 @@ import { PackedCluster, packed } from '../../test/support/measured/packed.ts'
 import { serveCalls } from '../../test/support/processes/child-process.ts'
 import { heldBytes } from '../../test/support/processes/process-cost.ts'
 import { KEY, WORKERS } from '../wide/values.ts'
+import { DOCUMENT_METHODS, type Document, type DocumentMethod, type DocumentName } from './documents.ts'
 import { AlarmLoad, type AlarmPlan, keyOf, type Load, PATIENT, runLoad, STATE } from './load.ts'
 
 const TO_OWNER = { ...WORKERS, ...PATIENT }
@@ -17,7 +18,7 @@ export interface MemberSetup {
   seeds: string[]
   role: 'holder' | 'caller'
   /** The holder's kind with methods. `reminders` close after a second. */
-  kind?: 'methods' | 'stored' | 'alarms' | 'reminders' | undefined
+  kind?: 'methods' | 'stored' | 'alarms' | 'reminders' | 'documents' | undefined
   isReady?: boolean
   /** The URL of the storage. */
   database?: string
@@ -41,6 +42,7 @@ const alarms = new AlarmLoad()
 const watched: number[] = []
 let cluster: Cluster
 let counters: Objects<typeof METHODS>
+let documents: Objects<typeof DOCUMENT_METHODS>
 /** The kind with `open` and `handle`. */
 let handled: Objects
 let opened = 0
@@ -101,6 +103,12 @@ async function holdCounters({ kind, database }: MemberSetup): Promise<void> {
   })
 }
 
+async function holdDocuments(): Promise<void> {
+  const initial: Document = { count: 0 }
+  const { objects } = await packed('objects')
+  documents = objects(cluster, 'documents', { ...LIMITS, initial, methods: DOCUMENT_METHODS })
+}
+
 function endAlarm(counter: Counter): void {
   alarms.onDue(counter.dueAt ?? 0)
   counter.dueAt = undefined
@@ -142,16 +150,24 @@ const functions = {
     if (role === 'holder') {
       serveOwnedCounts()
       await holdHandled()
-      if (setup.kind !== undefined) await holdCounters(setup)
+      if (setup.kind === 'documents') await holdDocuments()
+      else if (setup.kind !== undefined) await holdCounters(setup)
     } else {
       const { objects } = await packed('objects')
       handled = objects(cluster, 'handled', WORKERS)
       counters = objects<typeof counters>(cluster, 'counters', WORKERS)
+      if (setup.kind === 'documents') documents = objects<typeof documents>(cluster, 'documents', WORKERS)
     }
     return `127.0.0.1:${cluster.localMember().port}`
   },
 
   call: (call: Call, load: Load): Promise<number> => runLoad(load, CALLS[call]),
+
+  fillDocuments: (name: DocumentName, load: Load): Promise<number> =>
+    runLoad(load, (key) => documents.get(key, PATIENT).fill(name)),
+
+  callDocuments: (method: DocumentMethod, load: Load): Promise<number> =>
+    runLoad(load, (key) => documents.get(key, PATIENT)[method]()),
 
   alarms: (plan: AlarmPlan): Promise<number[]> =>
     alarms.run(plan, (key, dueAt) => counters.get(key, PATIENT).set(dueAt)),

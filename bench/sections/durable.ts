@@ -31,6 +31,8 @@ const PLANS = {
 const KEYS = 1_000
 const HOLDERS = 2
 const COLD_WARM_UPS = 5
+/** It shares no writes, so it is a floor only for lone calls. */
+const FLOOR = 'the floor'
 const CHANGES: readonly Change[] = ['FOR UPDATE', 'with a version', 'one UPDATE']
 
 /** A cold key has a row, and no process has used it. */
@@ -38,6 +40,8 @@ const WRITES = {
   hot: { title: 'one hot key, 64 in flight', keys: 1, inFlight: 64 },
   spread: { title: '1,000 keys, 64 in flight', keys: KEYS, inFlight: 64 },
   cold: { title: 'cold keys, 64 in flight', keys: 'cold', inFlight: 64 },
+  sixteen: { title: '1,000 keys, 16 in flight', keys: KEYS, inFlight: 16 },
+  four: { title: '1,000 keys, 4 in flight', keys: KEYS, inFlight: 4 },
   lone: { title: '1,000 keys, one at a time', keys: KEYS, inFlight: 1 },
   'lone-cold': { title: 'cold keys, one at a time', keys: 'cold', inFlight: 1 },
 } as const
@@ -94,6 +98,11 @@ async function startWriters(ours: Side, theirs: Side, rows: number): Promise<Wri
   )
   for (const { database } of [ours, theirs]) await database.query('VACUUM ANALYZE')
   const program = await theirs.fleet.fork<SqlFunctions>('sql-program')
+  const ports: number[] = []
+  while (ports.length < HOLDERS) {
+    const server = await theirs.fleet.fork<SqlFunctions>('sql-program')
+    ports.push(await server.call('serveUpdates', theirs.database.url))
+  }
   return [
     {
       ...ours,
@@ -107,6 +116,12 @@ async function startWriters(ours: Side, theirs: Side, rows: number): Promise<Wri
       processes: 1 / CHANGES.length,
       write: (load: Load) => program.call('change', theirs.database.url, how, load),
     })),
+    {
+      ...theirs,
+      label: FLOOR,
+      processes: HOLDERS,
+      write: (load) => program.call('callUpdates', ports, load),
+    },
   ]
 }
 
@@ -124,12 +139,16 @@ async function writeTable(writes: readonly Write[], plan: Plan, { tries, log }: 
   const rows: Table['rows'] = []
   await withSides(async (ours, theirs) => {
     const writers = await startWriters(ours, theirs, KEYS + coldTurns * coldKeys)
-    const schedule = new Schedule(writers.map((writer) => ({ ...writer, nextColdKey: KEYS })))
+    const entrants = writers.map((writer) => ({ ...writer, nextColdKey: KEYS }))
+    const scheduleOf = (hasFloor: boolean) =>
+      new Schedule(entrants.filter(({ label }) => hasFloor || label !== FLOOR))
+    let schedule = scheduleOf(writes.some(({ inFlight }) => inFlight === 1))
     const warmAll = (cpuMs: number, load: Load) =>
       schedule.run(1, (writer) => warmUp(writer, cpuMs * writer.processes, () => writer.write(load)))
     await warmAll(warmUpCpuMs, { inFlight: 64, keys: KEYS, maxMs: turnMs })
     for (const { title, keys, inFlight } of writes) {
       log(title)
+      schedule = scheduleOf(inFlight === 1)
       const turn = (writer: Writer & { nextColdKey: number }): Promise<Sample> => {
         const firstKey = writer.nextColdKey
         const chosen = keys === 'cold' ? { keys: coldKeys, maxCalls: coldKeys, firstKey } : { keys }
@@ -154,7 +173,7 @@ async function writeTable(writes: readonly Write[], plan: Plan, { tries, log }: 
       }
     }
   })
-  const note = `One process calls ${HOLDERS} holders, so each call crosses an encrypted link. The statements run in the caller, prepared and without TLS. \`with a version\` reads the state, and writes it unless its version has changed. \`one UPDATE\` changes only an integer column.`
+  const note = `One process calls ${HOLDERS} holders, so each call crosses an encrypted link. The statements run in the caller, prepared and without TLS. \`with a version\` reads the state, and writes it unless its version has changed. \`one UPDATE\` changes only an integer column. \`${FLOOR}\` runs that \`UPDATE\` in one of ${HOLDERS} other processes, behind a bare socket with the cipher of links.`
   return { title: 'A change of a stored state of 100 bytes', rows, note }
 }
 

@@ -3,17 +3,28 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Context, SectionResult, Table } from '../../test/support/report/report.ts'
 import { formatNumber, median, ratios } from '../../test/support/report/statistics.ts'
 import { checkNames } from '../../test/support/usage.ts'
+import { DOCUMENT_NAMES, type DocumentMethod } from '../objects/documents.ts'
 import { type Build, Fleet, type Member, withFleet } from '../objects/fleet.ts'
 import type { Load } from '../objects/load.ts'
 import type { Call } from '../objects/program.ts'
 import { Schedule, samplesOf } from '../schedule.ts'
 
 const PLANS = {
-  quick: { calls: 500, warmUps: 1, rounds: 1, counts: [1_000], watchedKeys: 100, crowd: 10, idleMs: 100 },
+  quick: {
+    calls: 500,
+    warmUps: 1,
+    rounds: 1,
+    states: { warmUpCpuMs: 0, turnCpuMs: 0, rounds: 1 },
+    counts: [1_000],
+    watchedKeys: 100,
+    crowd: 10,
+    idleMs: 100,
+  },
   full: {
     calls: 3_000,
     warmUps: 25,
     rounds: 45,
+    states: { warmUpCpuMs: 800, turnCpuMs: 80, rounds: 11 },
     counts: [10_000, 100_000, 1_000_000],
     watchedKeys: 10_000,
     crowd: 1_000,
@@ -23,17 +34,30 @@ const PLANS = {
 const CALLED_KEYS = 1_000
 const IN_FLIGHT = 32
 const CALLS: readonly Call[] = ['a method', 'request()', 'requestOwner()']
+const DOCUMENT_KEYS = 50
+/** How long a process calls before its CPU time is checked. */
+const DOCUMENT_LOAD_MS = 30
+const DOCUMENT_METHODS: readonly DocumentMethod[] = [
+  'read a number',
+  'read the state',
+  'change',
+  'change, and return the state',
+]
 const WATCHED_HOLDERS = 2
 const IDLE_SAMPLES = 4
 
 type Plan = (typeof PLANS)['full']
 type Row = Table['rows'][number]
 
-interface Way {
+/** A holder and its caller. */
+interface Pair {
   label: string
-  call: Call
   fleet: Fleet
   caller: Member
+}
+
+interface Way extends Pair {
+  call: Call
 }
 
 const loadOf = (maxCalls: number, keys = maxCalls): Load => ({ inFlight: IN_FLIGHT, keys, maxCalls })
@@ -71,6 +95,44 @@ async function callTable({ calls, warmUps, rounds }: Plan, context: Context): Pr
   } finally {
     await Promise.all(Object.values(fleets).map((fleet) => fleet.stop()))
   }
+}
+
+/** Returns the CPU time of a call. A turn is an amount of CPU time, so that load does not shorten it. */
+async function documentTurn({ fleet, caller }: Pair, method: DocumentMethod, cpuMs: number): Promise<number> {
+  const load = { inFlight: IN_FLIGHT, keys: DOCUMENT_KEYS, maxMs: DOCUMENT_LOAD_MS }
+  const before = fleet.cpuMicroseconds
+  let calls = 0
+  do calls += await caller.call('callDocuments', method, load)
+  while (fleet.cpuMicroseconds - before < 1_000 * cpuMs)
+  return (fleet.cpuMicroseconds - before) / calls
+}
+
+async function stateTable({ states }: Plan, context: Context): Promise<Table> {
+  const fleets = buildsOf(context).map((build) => ({ label: build, fleet: new Fleet(build) }))
+  const rows: Row[] = []
+  try {
+    const pairs: Pair[] = []
+    for (const { label, fleet } of fleets) {
+      await fleet.add({ role: 'holder', kind: 'documents' })
+      pairs.push({ label, fleet, caller: await fleet.add({ role: 'caller', kind: 'documents' }) })
+    }
+    const schedule = new Schedule(pairs)
+    for (const state of DOCUMENT_NAMES) {
+      context.log(state)
+      for (const { caller } of pairs) await caller.call('fillDocuments', state, loadOf(DOCUMENT_KEYS))
+      for (const method of DOCUMENT_METHODS) {
+        await schedule.run(1, (pair) => documentTurn(pair, method, states.warmUpCpuMs))
+        const turn = (pair: Pair) => documentTurn(pair, method, states.turnCpuMs)
+        const [own, previous] = await schedule.run(context.tries ?? states.rounds, turn)
+        const ratio = previous && { 'ratio to previous': ratios(own.samples, previous.samples) }
+        rows.push({ state, method, µs: median(own.samples), ...ratio })
+      }
+    }
+  } finally {
+    await Promise.all(fleets.map(({ fleet }) => fleet.stop()))
+  }
+  const note = `One process calls ${DOCUMENT_KEYS} keys in another, and the CPU time counts both. The ratio is that of each round.`
+  return { title: 'CPU time of a method, by its state', rows, note }
 }
 
 /** Each holder is replaced while every key changes once. */
@@ -201,7 +263,13 @@ async function alarmTable({ counts, idleMs }: Plan, { log }: Context): Promise<T
   return { title: 'States with alarms', rows, note }
 }
 
-const ROWS = { calls: callTable, watches: watchTable, moves: moveTable, alarms: alarmTable }
+const ROWS = {
+  calls: callTable,
+  watches: watchTable,
+  moves: moveTable,
+  alarms: alarmTable,
+  states: stateTable,
+}
 
 export async function run(context: Context): Promise<SectionResult> {
   checkNames('--rows', context.rows, ROWS)
@@ -210,7 +278,7 @@ export async function run(context: Context): Promise<SectionResult> {
     if (context.rows?.includes(row) ?? true) tables.push(await tableOf(PLANS[context.size], context))
   return {
     title: 'Objects',
-    method: `Each object is a counter in memory, and all members have keys. Up to ${IN_FLIGHT} calls are in flight.`,
+    method: `Each object is a counter in memory unless its table names a state, and all members have keys. Up to ${IN_FLIGHT} calls are in flight.`,
     tables,
     plots: [],
   }

@@ -81,7 +81,7 @@ class Nonces {
   }
 }
 
-class Channel {
+export class Channel {
   readonly socket: Socket
   unsentBytes = 0
   readonly #sentNonces = new Nonces()
@@ -152,13 +152,13 @@ class Channel {
 }
 
 /** Node.js has no `onread` for an accepted socket, so its handle moves into a new one. */
-function withOnread(accepted: Socket, onread: OnReadOpts): Socket {
+export function withOnread(accepted: Socket, onread: OnReadOpts): Socket {
   const handle: unknown = Reflect.get(accepted, '_handle')
   Reflect.set(accepted, '_handle', null)
   return Reflect.construct(Socket, [{ handle, onread }])
 }
 
-async function dial(port: number, onFrame: OnFrame): Promise<Channel> {
+export async function dial(port: number, onFrame: OnFrame): Promise<Channel> {
   const channel = new Channel((onread) => connect({ host: HOST, port, noDelay: true, onread }), onFrame)
   await once(channel.socket, 'connect')
   return channel
