@@ -5,8 +5,8 @@ import { randomBytes } from 'node:crypto'
 import type { TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { eventually } from '../../../support/eventually.ts'
-import { LOAD_TOLERANT } from '../../../support/local.ts'
-import { Calls, kill, killAtExit } from '../../../support/processes/child-process.ts'
+import { DETECTING } from '../../../support/local.ts'
+import { Calls, freeze, kill, killAtExit } from '../../../support/processes/child-process.ts'
 import { releasedLibrary } from '../../../support/released.ts'
 import type { KindName, Setup, UpgradeFunctions } from './program.ts'
 
@@ -14,6 +14,7 @@ export type Build = 'previous' | 'current'
 
 interface Instance {
   readonly name: string
+  readonly build: Build
   readonly child: ChildProcess
   readonly calls: Calls<UpgradeFunctions>
 }
@@ -36,6 +37,8 @@ const FADING_KEYS = keysOf('fading')
 const FADING_FACTOR = 1.2
 export const KEYS = [...BUSY_KEYS, ...FADING_KEYS]
 const ROUND_PAUSE_MS = 20
+/** How long a holder stays paused after its failure, which takes about 6 s. */
+const PAUSE_AFTER_FAILURE_MS = 4_000
 
 export class Service {
   /** One of each build. */
@@ -74,15 +77,40 @@ export class Service {
     return this.#counts.get(`${kind} ${key}`) ?? 0
   }
 
-  /** Replaces both holders, one at a time. The new ones have this number of migrations. */
+  /**
+   * Replaces both holders, one at a time. The new ones have this number of migrations. Halfway, the holder of the
+   * previous release pauses, since only this build waits for a silent one.
+   */
   async deploy(build: Build, migrations: number): Promise<void> {
     this.#migrations = migrations
-    for (const holder of [...this.#holders]) {
+    for (const [i, holder] of [...this.#holders].entries()) {
+      if (i === 1) await this.pause('previous')
       await this.#addHolder(build)
       await this.#underTraffic(async () => assert.equal(await holder.calls.call('drain'), 'done'))
       await kill(holder.child)
       this.#holders.shift()
     }
+  }
+
+  /** Pauses a holder of this build for about 10 s. The calls begin when all others have declared it failed. */
+  async pause(build: Build): Promise<void> {
+    const paused =
+      this.#holders.find((holder) => holder.build === build) ?? assert.fail(`no holder is ${build}`)
+    const others = [...this.callers, ...this.#holders].filter((one) => one !== paused)
+    const untilListed = (status: string) =>
+      eventually(`${paused.name} is ${status}`, async () => {
+        const statuses = await Promise.all(others.map(({ calls }) => calls.call('statusOf', paused.name)))
+        return statuses.every((one) => one === status)
+      })
+    await freeze(paused.child)
+    await untilListed('failed')
+    const resume = async () => {
+      await sleep(PAUSE_AFTER_FAILURE_MS)
+      paused.child.kill('SIGCONT')
+      await untilListed('alive')
+    }
+    // The other holder would migrate a stored wallet meanwhile, and the returning one would then refuse it.
+    await this.#underTraffic(resume, [])
   }
 
   /** Calls each key once, and checks the counts. */
@@ -113,7 +141,7 @@ export class Service {
     await calls.ready
     const address = await calls.call('start', {
       options: {
-        ...LOAD_TOLERANT,
+        ...DETECTING,
         nodeName: name,
         bind: '127.0.0.1:0',
         seeds: this.#seeds,
@@ -127,11 +155,11 @@ export class Service {
       release: build === 'previous' ? releasedLibrary() : undefined,
     })
     if (role === 'caller') this.#seeds.push(address)
-    return { name, child, calls }
+    return { name, build, child, calls }
   }
 
   /** Calls the keys during `step`, and then checks the watches. */
-  async #underTraffic(step: () => Promise<unknown>): Promise<void> {
+  async #underTraffic(step: () => Promise<unknown>, wallets = WALLETS): Promise<void> {
     let isRunning = true
     const sendTraffic = async () => {
       for (let round = 1; isRunning; round++) {
@@ -139,7 +167,7 @@ export class Service {
         const caller = this.#rounds++ % this.callers.length
         await Promise.all([
           ...LEDGERS.map((kind) => this.add(caller, kind, keys)),
-          ...WALLETS.map((kind) => this.add(caller, kind, BUSY_KEYS)),
+          ...wallets.map((kind) => this.add(caller, kind, BUSY_KEYS)),
         ])
         await sleep(ROUND_PAUSE_MS)
       }

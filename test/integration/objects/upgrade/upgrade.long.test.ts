@@ -1,6 +1,7 @@
 /**
  * A service upgrades from the previous release, goes back, and upgrades again, while a caller of each
- * release calls and watches all keys. `Service` checks each response, and the watches after each step.
+ * release calls and watches all keys. A holder pauses in each deploy, and after the last. `Service` checks each
+ * response, and the watches after each step.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -62,6 +63,8 @@ test(`upgrades from ${PREVIOUS_RELEASE}, goes back and upgrades again, and loses
     await addToWallets([...BUSY_KEYS, key])
     await checkRows([...BUSY_KEYS, key], deploy)
   }
+  await service.pause('current')
+  await checkLedgers(service)
   await addToWallets(dormant)
   await checkRows(dormant, DEPLOYS[2])
   t.diagnostic(`${service.countOf('ledgers', KEYS[0])} rounds of calls`)
