@@ -1,6 +1,7 @@
 /** Keys without a storage wait for a holder that may only be paused or cut off, and not for one that has exited. */
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
+import type { ClusterOptions } from 'folkmoot'
 import { diagnose } from '../../../src/agent/commands/doctor.ts'
 import { type Absence, playAbsence } from './absences.ts'
 import { Gateway } from './gateway.ts'
@@ -23,8 +24,8 @@ for (const absence of ABSENCES)
     assert.ok(confirmed > 100, `${confirmed} calls were confirmed`)
   })
 
-async function startWithKeys(t: TestContext, nodes: number) {
-  const scene = await Scene.start(t, nodes, () => IN_MEMORY)
+async function startWithKeys(t: TestContext, nodes: number, options: ClusterOptions = {}) {
+  const scene = await Scene.start(t, nodes, () => IN_MEMORY, { options })
   const [caller, victim] = [scene.nodes[0], scene.nodes[nodes - 1]]
   await scene.expect(caller, 1)
   await scene.sim.advance('10s')
@@ -72,6 +73,18 @@ test('an instance that joins during the wait also waits', async (t) => {
   await sim.advance('2s')
   setTimeout(() => victim.resume(), 3_000)
   await scene.expect(caller, 2)
+})
+
+// A suspicion also lasts that long in an even partition, where few members confirm it.
+test('so does one that joins while the holder is suspected, and therefore never lists it', async (t) => {
+  const { scene, sim, caller, victim } = await startWithKeys(t, 3, { suspicionMult: 10 })
+  victim.pause()
+  await sim.advance('6s')
+  const [newcomer] = await sim.start(1)
+  assert.equal(newcomer.cluster.member(victim.name), undefined)
+  assert.equal(caller.cluster.member(victim.name)?.status, 'alive')
+  setTimeout(() => victim.resume(), 7_000)
+  await scene.expect(newcomer, 2)
 })
 
 test('a holder that has returned is awaited again in its next absence', async (t) => {
