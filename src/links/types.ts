@@ -67,7 +67,10 @@ export interface Subscription {
    * a second. Messages published after that are delivered, or reported by `messages-lost`.
    */
   readonly ready: Promise<void>
-  /** Removes the handler. Running calls continue. */
+  /**
+   * Removes the handler. Running calls continue. Messages that have not reached it are dropped, even if
+   * their `publish()` was awaited. `messages-lost` reports that only if the handler had fallen behind.
+   */
   close(): void
   /** Calls `close()` at the end of a `using` block. */
   [Symbol.dispose](): void
