@@ -1,14 +1,14 @@
 /**
  * Runs an example as several processes, and restarts any that exits, as a process manager would.
  *
- *     node run.mjs chat|cache|rooms|auction|job|stream
+ *     node run.mjs chat|cache|rooms|auction|job|stream|mqtt
  */
 import { spawn } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { createBalancer } from './balancer.mjs'
 
-const EXAMPLES = ['chat', 'cache', 'rooms', 'auction', 'job', 'stream']
+const EXAMPLES = ['chat', 'cache', 'rooms', 'auction', 'job', 'stream', 'mqtt']
 const example = process.argv[2]
 if (!EXAMPLES.includes(example)) {
   console.error(`Usage: node run.mjs ${EXAMPLES.join('|')}`)

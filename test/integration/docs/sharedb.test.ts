@@ -1,15 +1,12 @@
-/** The guide's adapter for ShareDB, between two servers that share a database. */
+/** docs/examples/sharedb.mjs, between two servers that share a database. */
 import assert from 'node:assert/strict'
-import { writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
-import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import { eventually } from '../../support/eventually.ts'
-import { addressOf, programFolder } from '../../support/local.ts'
+import { addressOf } from '../../support/local.ts'
 import { tolerantMember } from '../../support/members.ts'
-import { blocksOf } from './pages.ts'
+import { importExample } from './examples/libraries.ts'
 
 type Done = (error?: Error) => void
 
@@ -23,10 +20,7 @@ interface Doc {
 }
 
 const ShareDB = createRequire(import.meta.url)('sharedb')
-const file = join(programFolder(), 'pubsub.mjs')
-const recipe = blocksOf('docs/guide/recipes.md').find(({ code }) => code.includes('ShareDB'))
-writeFileSync(file, recipe?.code ?? assert.fail())
-const { ClusterPubSub } = await import(pathToFileURL(file).href)
+const { ClusterPubSub } = await importExample('sharedb.mjs')
 
 const finished = (call: (done: Done) => void) => promisify(call)()
 const prepend = (doc: Doc, text: string) =>
@@ -73,4 +67,23 @@ test('serves a document whose ID is longer than a topic', async (t) => {
   const { here, there } = await openDocument(t, 'x'.repeat(1_000))
   await prepend(there, 'a')
   await shows(here, 'a')
+})
+
+test('keeps the order across channels, and delivers each message only on its channel', async (t) => {
+  const one = await tolerantMember(t, { nodeName: 'one' })
+  const two = await tolerantMember(t, { nodeName: 'two', seeds: [addressOf(one)] })
+  const [sender, receiver] = [one, two].map((cluster) => new ClusterPubSub(cluster))
+  const received: string[] = []
+  for (const channel of ['events', 'calls']) {
+    const stream = await promisify(receiver.subscribe).call(receiver, channel)
+    stream.on('data', () => received.push(channel))
+  }
+  const round = [...Array.from({ length: 500 }, () => 'events'), 'calls']
+  for (let i = 0; i < 5; i++) {
+    for (const channel of round)
+      await finished((done) => sender.publish([channel], { text: 'x'.repeat(200) }, done))
+    await eventually('all messages', () => received.length >= round.length)
+    assert.equal(received.indexOf('calls'), round.length - 1)
+    assert.equal(received.splice(0).length, round.length)
+  }
 })

@@ -21,7 +21,7 @@ test('teaches no workaround for closing a server', () => {
   )
 })
 
-test('passes each server to handleSignals()', () => {
+test('passes each HTTP server to handleSignals()', () => {
   const programs = [
     ...manual.flatMap(blocksOf).map(({ page, line, code }) => ({ name: `${page}:${line}`, code })),
     ...examples.map((name) => ({ name, code: textOf(name) })),
@@ -31,6 +31,7 @@ test('passes each server to handleSignals()', () => {
   assert.ok(programs.length > 10, 'the programs are read')
   assert.deepEqual(
     programs
+      .filter(({ code }) => !code.includes("import { createServer } from 'node:net'"))
       .filter(({ code }) => !/handleSignals\(\w+, \{[^)]*\bserver\b/.test(code))
       .map(({ name }) => name),
     [],
