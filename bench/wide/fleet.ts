@@ -24,6 +24,8 @@ export interface Fleet {
   prepare(row: Row): Promise<void>
   /** Works on the prepared row for about this long, and returns the number of operations. */
   run(durationMs: number, isWarmUp: boolean): Promise<number>
+  /** The median latency in microseconds since the last call, in a row of a library. */
+  takeLatency?(): Promise<number>
   stop(): Promise<unknown>
 }
 
@@ -88,6 +90,7 @@ async function startPrograms(system: SystemName, { layout, processes }: Row): Pr
       await sender.call('prepare', row, ports)
     },
     run: (durationMs, isWarmUp) => sender.call('run', durationMs, isWarmUp),
+    takeLatency: () => sender.call('takeLatency'),
     async stop() {
       await Promise.all(children.map(end))
       if (broker) await kill(broker.child)

@@ -4,8 +4,9 @@ import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { HOST } from '../../test/support/processes/brokers.ts'
 import { serveCalls } from '../../test/support/processes/child-process.ts'
+import { median } from '../../test/support/report/statistics.ts'
 import { TIMEOUT_MS } from '../messaging/clients/client.ts'
-import type { Layout, Peer, Row } from './rows.ts'
+import { isLibrary, type Layout, type Peer, type Row } from './rows.ts'
 import type { Endpoint, Open, Operation, Setup } from './systems/system.ts'
 import { payloadOf, type Value } from './values.ts'
 
@@ -40,6 +41,8 @@ class Sender {
   sent = 0
   /** The latest result, so that the compiler cannot drop a local call. */
   result: unknown
+  /** In microseconds, and only for the rows of libraries, since reading the clock would slow the others down. */
+  readonly latencies: number[] = []
   readonly #row: Row
   readonly #value: Value
   readonly #operation: Operation
@@ -47,7 +50,15 @@ class Sender {
   constructor(row: Row, operation: Operation) {
     this.#row = row
     this.#value = payloadOf(row)
-    this.#operation = operation
+    this.#operation = isLibrary(row) ? this.#timed(operation) : operation
+  }
+
+  #timed(operation: Operation): Operation {
+    return async (value, index) => {
+      const startedAt = performance.now()
+      await operation(value, index)
+      this.latencies.push(1_000 * (performance.now() - startedAt))
+    }
   }
 
   /** Returns the number of operations. */
@@ -135,6 +146,9 @@ const functions = {
   },
 
   run: (durationMs: number, isWarmUp: boolean): Promise<number> => sender.run(durationMs, isWarmUp),
+
+  /** The median since the last call of this function. */
+  takeLatency: (): number => median(sender.latencies.splice(0)),
 }
 
 export type WideFunctions = typeof functions

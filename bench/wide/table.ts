@@ -3,8 +3,8 @@ import type { Table } from '../../test/support/report/report.ts'
 import { median, medianOf, ratios, valuesOf } from '../../test/support/report/statistics.ts'
 import { againLabel, samplesOf } from '../schedule.ts'
 
-/** The microseconds of one operation. */
-export type Sample = Record<'cpu' | 'elapsed', number>
+/** The microseconds of one operation. Only the rows of libraries have a median `latency`. */
+export type Sample = Record<'cpu' | 'elapsed', number> & { latency?: number }
 
 export interface Measured {
   name: string
@@ -29,14 +29,18 @@ const TO_PREVIOUS = 'Folkmoot / previous'
 type Cells = Table['rows'][number]
 
 export function cellsOf({ name, systems }: Measured): Cells {
-  const values = (label: string, value: keyof Sample = 'cpu') => valuesOf(samplesOf(systems, label), value)
+  const values = (label: string, value: 'cpu' | 'elapsed' = 'cpu') =>
+    valuesOf(samplesOf(systems, label), value)
   const has = (label: string | undefined) => label !== undefined && values(label).length > 0
-  const ratio = (ours: string, theirs: string, value?: keyof Sample) =>
+  const ratio = (ours: string, theirs: string, value?: 'elapsed') =>
     has(ours) && has(theirs) ? ratios(values(ours, value), values(theirs, value)).median : ''
   const [cheapest = ''] = systems
     .map(({ label }) => label)
     .filter((label) => !OWN_BUILDS.includes(label) && label !== FLOOR)
     .sort((a, b) => median(values(a)) - median(values(b)))
+  const latencies = (label: string) => samplesOf(systems, label).flatMap(({ latency }) => latency ?? [])
+  const latencyCell = (column: string, label: string) =>
+    latencies(label).length > 0 && { [column]: median(latencies(label)) }
   const builds = OWN_BUILDS.slice(1).filter(has)
   return {
     operation: name,
@@ -45,6 +49,8 @@ export function cellsOf({ name, systems }: Measured): Cells {
     'cheapest alternative': cheapest,
     'its µs': has(cheapest) ? median(values(cheapest)) : '',
     'ratio of elapsed time': ratio('Folkmoot', cheapest, 'elapsed'),
+    ...latencyCell('median latency, µs', 'Folkmoot'),
+    ...latencyCell('its median latency, µs', cheapest),
     ...(has(FLOOR) && { [FLOOR_RATIO]: ratio(FLOOR, cheapest), [TO_FLOOR]: ratio('Folkmoot', FLOOR) }),
     ...(has('previous') && { [PREVIOUS_RATIO]: ratio('previous', cheapest) }),
     ...Object.fromEntries(

@@ -2,7 +2,7 @@
 import { cpuByThread } from '../../test/support/processes/process-cost.ts'
 import type { Schedule } from '../schedule.ts'
 import type { Fleet } from './fleet.ts'
-import { isUnlike, type Row } from './rows.ts'
+import { isLibrary, isUnlike, type Row } from './rows.ts'
 import type { Sample } from './table.ts'
 
 /** For each process of the row. A turn lasts for an amount of CPU time, so that a busy machine does not shorten it. */
@@ -53,7 +53,9 @@ export async function measureTurn(fleet: Fleet, row: Row, isQuick: boolean): Pro
   let operations = 0
   do operations += await fleet.run(STEP_MS[pace], false)
   while (!isQuick && meter.total < 1_000 * cpuMs && performance.now() - startedAt < MAX_TURN_MS)
-  return { cpu: meter.total / operations, elapsed: (1_000 * (performance.now() - startedAt)) / operations }
+  const [cpu, elapsed] = [meter.total / operations, (1_000 * (performance.now() - startedAt)) / operations]
+  const latency = isLibrary(row) ? await fleet.takeLatency?.() : undefined
+  return { cpu, elapsed, ...(latency !== undefined && { latency }) }
 }
 
 /** Whether each process that works on the row has had its own share. */

@@ -2,7 +2,7 @@
 import { HOST } from '../../../test/support/processes/brokers.ts'
 import { PendingRequests, whenReady } from '../../messaging/clients/client.ts'
 import { bodyOf, frameOf, idOf, redisClient } from '../../messaging/clients/redis.ts'
-import { hasMethods, type Row } from '../rows.ts'
+import { hasMethods, isLibrary, type Row } from '../rows.ts'
 import { codecOf, handlerOf, PRESENCE, topicOf, topicsOf } from '../values.ts'
 import { callerOf, responderOf } from './plumbing.ts'
 import { objectOperation, pollAlarms } from './redis-objects.ts'
@@ -10,7 +10,8 @@ import type { Open } from './system.ts'
 
 const hasObjects = (row: Row): boolean => row.via === 'objects' || hasMethods(row)
 
-export const open: Open = async ({ layout, brokerPort }) => {
+export const open: Open = async ({ layout, index, brokerPort }) => {
+  if (isLibrary({ layout })) return (await import('./libraries.ts')).onRedis(brokerPort, layout, index)
   const publisher = await redisClient(HOST, brokerPort, 'TLS')
   const subscriber = publisher.duplicate()
   await Promise.all([publisher.connect(), subscriber.connect()])

@@ -55,6 +55,16 @@ for (const [group, needs, count] of [
     }
   })
 
+test('measures the CPU time and the latency of two libraries beside Redis', {
+  skip: !IS_CI && (remediesFor(['Redis']) ?? false),
+}, async () => {
+  const [{ rows }] = (await wide.run({ ...QUICK, rows: ['mqemitter', 'keyv'] })).tables
+  assert.equal(rows.length, 2)
+  for (const row of rows)
+    for (const column of ['CPU ratio', 'median latency, µs', 'its median latency, µs'])
+      assert.ok(ratioOf(row[column]) > 0, `${row.operation}: ${column}`)
+})
+
 test('runs a command that needs the token of its agent', async () => {
   const { tables } = await wide.run({ ...QUICK, rows: ['keys -list'], systems: ['Folkmoot', 'Serf-agent'] })
   assert.equal(tables[0].rows.length, 1)
