@@ -59,7 +59,8 @@ const IDLE_CPU = 'CPU ms/s'
 const TITLES: Record<Scenario, (order: TrialOrder) => string> = {
   join: ({ joinsPerSecond }) => `all join, ${joinsPerSecond} a second`,
   burst: () => 'all join at once',
-  idle: ({ idleMs }) => `an idle member, over ${formatNumber(idleMs / 1_000)} s`,
+  idle: (order) =>
+    `an idle member, over ${formatNumber(order.idleMs / 1_000)} s${isWholePeriod(order) ? '' : ' before most push/pulls'}`,
   event: () => 'a user event',
   flow: () => `${FLOW.events} user events, ${1_000 / FLOW.intervalMs} a second`,
   crash: () => 'a process is killed',
@@ -74,6 +75,10 @@ const TITLES: Record<Scenario, (order: TrialOrder) => string> = {
 }
 
 const isScenario = (name: string): name is Scenario => Object.hasOwn(LIMITS_MS, name)
+
+function isWholePeriod({ idleMs, members }: TrialOrder): boolean {
+  return idleMs >= pushPullPeriod(LAN.pushPullInterval, members)
+}
 
 function groupBy<Item>(items: readonly Item[], keyOf: (item: Item) => string): [string, Item[]][] {
   return [...new Set(items.map(keyOf))].map((key) => [key, items.filter((item) => keyOf(item) === key)])
@@ -258,6 +263,10 @@ function methodOf(runs: readonly Run[], { configurations }: Context): string {
     '"Complete" is the time from the last action until every member has the result, and ">" marks a try that reached its limit. CPU time and traffic are totals of all members from the first action until then, and until gossip has ended. A member is falsely failed if one that can reach it reports it as failed. Most members share their process with others, so "CPU of a standalone member" shows what a member costs in a real service. "Saturated" is the time in which a process had more work than it got CPU time for.',
     has(({ scenarios }) => scenarios.includes('idle')) &&
       'The summary has the idle costs of a standalone member.',
+    has((order) => order.scenarios.includes('idle')) &&
+      (has((order) => !isWholePeriod(order))
+        ? 'The idle costs leave out most periodic push/pulls of every system, since the first ones follow a whole period after the start.'
+        : 'The idle costs include the push/pulls of a whole period.'),
     has(({ scenarios }) => scenarios.includes('unreachable')) &&
       `A lost host is ${hasFirewall() ? 'cut off by a firewall' : 'a frozen process'}.`,
   ]

@@ -1,6 +1,6 @@
 /** The periodic push/pull notices that TCP fails to members that are alive. */
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { mock, test } from 'node:test'
 import { alive, dead, LoneGossip } from '../../../support/actors/gossip-alone.ts'
 
 const WARNING = /cannot exchange state with 127\.0\.0\.2:8001, though it is alive: .*TCP/
@@ -83,3 +83,17 @@ for (const [who, pushPulls] of [
     lone.advance(3_000)
     assert.equal(lone.dialled.length, pushPulls)
   })
+
+test('begins its first period after the random wait, with the size that the cluster has by then', () => {
+  const lone = new LoneGossip({ profile: 'lan' })
+  for (let i = 1; i < 100; i++) lone.receive(alive({ incarnation: 1, name: `m${i}`, port: 8_000 + i }))
+  const pushPullsWithin = (ms: number) => {
+    const { antiEntropy } = lone.gossip
+    const started = mock.method(antiEntropy.comparison, 'onPushPullStarted')
+    lone.advance(ms)
+    return started.mock.callCount()
+  }
+  // The period of 100 members is 90 s, and the wait at most 30 s.
+  assert.equal(pushPullsWithin(90_000), 0)
+  assert.equal(pushPullsWithin(30_000), 1)
+})
