@@ -48,6 +48,23 @@ export const RESTARTS = {
     return await restartLast(fleet)
   },
 
+  /** A member restarts without a snapshot while its last query is still gossiped. Counts the repeated deliveries. */
+  async 'restart-after-query'(fleet) {
+    const { world } = fleet
+    const [sender, node] = fleet.pick(2)
+    let deliveries = 0
+    fleet.onTransition = ({ kind, observer }) => {
+      if (kind === 'query' && observer === node.name) deliveries++
+    }
+    sender.queries.ask({ name: 'once' })
+    fleet.until(() => deliveries > 0)
+    node.kill()
+    world.boot(node)
+    world.join(node, sender)
+    await fleet.advance(5_000)
+    return deliveries - 1
+  },
+
   /** A host is lost, and its member restarts on another one. */
   'restart-elsewhere'(fleet) {
     const [lost] = fleet.pick(1)

@@ -13,6 +13,15 @@ export const NEWS: readonly Mechanism[] = [
     seeds: 1,
   },
   {
+    name: 'news/accusations',
+    does: 'an accuser in a large cluster sends its suspicion to all',
+    edits: [skip('gossip/membership/announcer.ts', '#sendToAll(): void {')],
+    scene: { incident: 'host-lost', members: 100 },
+    figure: 'datagrams',
+    measures: 'datagrams when one of 100 hosts is lost',
+    seeds: 2,
+  },
+  {
     name: 'news/fan-out',
     does: 'a member of a small cluster sends its own broadcasts to all',
     edits: [skip('gossip/broadcast/fan-out.ts', '{ unsent, older }: Backlog): boolean {', 'false')],
