@@ -48,7 +48,7 @@ async function play(options: ClusterOptions, nodes: number, seed: number, pauseM
 
 for (const [name, options] of Object.entries(SETTINGS))
   test(`tolerates a pause and reports a lost host as the manual says, with ${name}`, async () => {
-    const [, detection, pause] = rows.find(([cell]) => cell === name) ?? assert.fail('the row is missing')
+    const [, , detection, pause] = rows.find(([cell]) => cell === name) ?? assert.fail('the row is missing')
     const times: number[] = []
     for (const nodes of [3, 5, 8])
       for (const seed of [1, 2, 3]) times.push(await play(options, nodes, seed, millisecondsIn(pause)))
