@@ -95,7 +95,7 @@ for (const shell of ['/bin/dash', '/bin/bash', '/bin/busybox'])
     test('a timeout ends all processes of a handler, and leaves no zombie of the shells around it', async (t) => {
       const scripts = [
         'exec /bin/sleep 600',
-        '/bin/sleep 600; touch continued',
+        'exec 2>/dev/null; /bin/sleep 600; touch continued',
         `trap '' TERM HUP INT; trap 'touch continued' EXIT; /bin/sleep 600 & /bin/sleep 600`,
         '/bin/sleep 600 &',
         // This process leaves the group, and keeps both pipes open.

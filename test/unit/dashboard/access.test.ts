@@ -55,6 +55,8 @@ test('takes the host that a page names only for a sign-in or a sign-out', () => 
   assert.equal(changing(naming('ops.example')), 'granted')
   assert.equal(changing(naming('ops.example:8443')), 'foreign')
   assert.equal(changing(visit(headers)), 'foreign')
+  const rewritten = { ...headers, origin: 'http://localhost:7380', 'folkmoot-page-host': 'ops.example' }
+  assert.equal(changing(visit(rewritten)), 'granted')
   assert.equal(changing(visit({ ...headers, origin: 'null' })), 'foreign')
   for (const rules of [LOCAL, GUARDED, { token: undefined, open: 'everybody' } as const])
     assert.equal(access(naming('ops.example'), rules), 'foreign')
@@ -70,5 +72,6 @@ test('wants the token from elsewhere, as a header or as a session', () => {
   assert.equal(from({ authorization: 'bearer secret' }), 'granted')
   assert.equal(from({ authorization: 'Basic b3BzOg==', 'folkmoot-token': 'secret' }), 'granted')
   assert.equal(from({ 'folkmoot-token': 'wrong' }), 'token')
+  assert.equal(from({ authorization: 'Bearer secret', 'folkmoot-token': 'wrong' }), 'granted')
   assert.equal(access({ ...visit({}, '10.0.0.9'), hasSession: true }, GUARDED), 'granted')
 })
