@@ -145,16 +145,47 @@ for (const [blocked, seconds] of [
     await assertNothingOld()
   })
 
-test('serves no old value of a writer whose clock is ahead by almost a second', async (t) => {
-  const { sim, set, get, change } = await startCache(t, {}, { timeout: 100 })
-  const [writer, ahead, holder] = sim.nodes
-  ahead.jumpClock(900)
-  await set(ahead, 'old')
-  holder.pause()
-  await get(writer)
+test('serves no old value if the other instance has crashed just before the end of a pause', async (t) => {
+  const { sim, set, change, assertNothingOld } = await startCache(t, { nodes: 2 })
+  const [writer, sleeper] = sim.nodes
+  await set(writer, 'old')
+  sleeper.pause()
+  await sim.advance('2m')
   await change(writer)
-  holder.resume()
-  assert.ok(!(await get(ahead)).includes('old'))
+  writer.kill()
+  sleeper.resume()
+  await writer.restart()
+  await assertNothingOld()
+})
+
+/** The writer cannot reach the holder, and the old values come from a clock that is ahead. */
+async function failWrites(t: TestContext) {
+  const cache = await startCache(t, {}, { timeout: 100 })
+  const { sim, set, change } = cache
+  const [writer, ahead, holder] = sim.nodes
+  await sim.settled(writer.cluster.setReady(false))
+  await sim.advance('5s')
+  ahead.jumpClock(900)
+  assert.ok((await set(ahead, 'old')).every(Boolean))
+  sim.cut(writer, holder)
+  assert.ok((await change(writer)).includes(false))
+  await sim.advance('3s')
+  return cache
+}
+
+test('serves no old value to others after a write has failed', async (t) => {
+  const { sim, get } = await failWrites(t)
+  for (const node of sim.nodes.slice(1)) assert.ok(!(await get(node)).includes('old'))
+})
+
+test('passes no old value on to instances that start after a write has failed', async (t) => {
+  const { sim, get, replace } = await failWrites(t)
+  const [writer, ...others] = sim.nodes
+  await sim.settled(writer.cluster.leave())
+  writer.kill()
+  sim.heal()
+  for (const node of others) await replace(node)
+  for (const node of others) assert.ok(!(await get(node)).includes('old'))
 })
 
 test('waits once for an absent holder, and serves the other keys meanwhile', async (t) => {
