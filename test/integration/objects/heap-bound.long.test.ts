@@ -113,18 +113,22 @@ console.log(opens)`)
   assert.equal(opens, '125')
 })
 
-for (const sort of ['records', 'Korean', 'fractions', 'escapes', 'annotations'])
+/** The states of all but the last sort exceed the bound on open objects. The texts of that one exceed the heap. */
+const COUNTS = { records: 500, Korean: 500, fractions: 500, escapes: 500, annotations: 140 }
+
+for (const [sort, count] of Object.entries(COUNTS))
   test(`survives repeated reads of all its states in a small heap, with ${sort}`, async () => {
-    // They exceed the bound on open objects.
+    // It ends without a shutdown, which encodes all states at once, whether they were read or not.
     const program = `let reads = 0
-for (let i = 0; i < 500; i++) {
+for (let i = 0; i < ${count}; i++) {
   const page = pages.get('page' + i)
   await page.fill('${sort}', i)
   for (let read = 0; read < 3; read++) await page.read().then(() => reads++)
   await new Promise((resolve) => setImmediate(resolve))
 }
-console.log(reads)`
-    assert.equal(await outputOf(program, '--max-old-space-size=64'), '1500')
+console.log(reads)
+process.exit()`
+    assert.equal(await outputOf(program, '--max-old-space-size=64'), String(3 * count))
   })
 
 for (const { setting, flag, before, limit } of [
