@@ -78,6 +78,7 @@ test('keeps the order across topics, and the bytes of a long Korean topic and it
   }))
   for (const message of sent) await promisify(sender.emit)(message)
   await new Promise<void>((resolve) => sender.close(resolve))
+  assert.equal(received.length, sent.length)
   assert.deepEqual(received, sent)
 })
 
