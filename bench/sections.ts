@@ -196,13 +196,13 @@ export const SECTIONS: readonly Section[] = [
   {
     name: 'objects',
     about: 'calls, watches, moves and alarms of up to a million objects',
-    minutes: 3,
+    minutes: 4,
     load: () => import('./sections/objects.ts'),
   },
   {
     name: 'durable',
     about: 'stored objects and alarms beside SQL and pg-boss',
-    minutes: 2,
+    minutes: 3,
     needs: ['PostgreSQL'],
     load: () => import('./sections/durable.ts'),
   },
