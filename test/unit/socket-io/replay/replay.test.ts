@@ -19,7 +19,7 @@ async function scene(t: TestContext) {
       cluster,
       topic: 'io',
       servers: {
-        list: async () => ({ servers: [], unreachable: new Set() }),
+        list: async () => ({ servers: [], unreachable: new Set(sim.nodes.map((node) => node.name)) }),
         mayReceive: (to) => to !== 'outsider',
       },
       greet: (topic, _, to) => log.push(`greets ${to ?? 'all'} on ${topic}`),
@@ -81,6 +81,35 @@ test('fetches what a server has missed, and makes its clients reconnect if the s
   await send('six')
   const warning = `the clients must reconnect to socket.io: messages from ${sender.self.name} were lost`
   assert.deepEqual(log, [warning, 'reconnects', 'five', 'six'])
+})
+
+test('releases its held messages at a close, and runs nothing that it has fetched', async (t) => {
+  const { sim, log, sender, server, number } = await scene(t)
+  sender.replay.startSending()
+  server.replay.startServing()
+  await server.replay.acceptClientsAfter(Promise.resolve())
+  server.replay.receive(sender.self, number('one'))
+  number('two')
+  await sim.advance('5s')
+  const held = server.replay.receive(sender.self, number('three'))
+  await sim.advance(500)
+  server.replay.stopServing()
+  await sim.settled(Promise.resolve(held))
+  assert.deepEqual(log, ['one', 'three'])
+})
+
+test('asks for counts only where a resync says', async (t) => {
+  const { sim, sender, server } = await scene(t)
+  let requests = 0
+  sender.cluster.subscribe('io/counts', () => ++requests)
+  server.replay.startServing()
+  await sim.advance('5s')
+  requests = 0
+  for (const name of ['another', sender.self.name]) {
+    server.cluster.emit('resync', { type: 'resync', causes: ['member-join'], members: [name] })
+    await sim.advance('1s')
+  }
+  assert.equal(requests, 1)
 })
 
 test('leaves no subscription and no listener', async (t) => {

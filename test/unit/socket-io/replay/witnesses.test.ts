@@ -111,6 +111,18 @@ for (const [name, meanwhile] of Object.entries(EXCUSES))
     assert.deepEqual(parts.lost, [])
   })
 
+for (const name of ['the operations arrive', 'the server closes'])
+  test(`reports nothing if ${name} during the last request to the sender`, async (t) => {
+    const sim = await virtualTime(t)
+    const parts = scene([['ended', 1, 5, 0]])
+    const request = t.mock.method(parts.network.runningSenders, 'has', () => {
+      EXCUSES[name](parts)
+      return false
+    })
+    await sim.settled(parts.witnesses.ask(['far']))
+    assert.deepEqual([request.mock.callCount(), parts.lost], [1, []])
+  })
+
 test('asks a witness once more for all that happens during a comparison', async (t) => {
   const sim = await virtualTime(t)
   const { witnesses, asked, lost, network } = scene([['ended', 1, 5, 0]])
