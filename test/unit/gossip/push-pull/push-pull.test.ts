@@ -22,7 +22,7 @@ import {
   suspect,
   userEvent,
 } from '../../../support/actors/gossip-alone.ts'
-import { ask, pushPull } from '../../../support/actors/peer-state.ts'
+import { ask, type Entry, pushPull, type State } from '../../../support/actors/peer-state.ts'
 import { utf8 } from '../../../support/text.ts'
 
 const quiet = () => {
