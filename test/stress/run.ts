@@ -45,7 +45,8 @@ Without flags, it plays ${DEFAULT_SCENARIOS.join(', ')}, in about five minutes.
   --all             plays all soak tests, in about 40 minutes
   --for DURATION    how long the faults of each scenario last, such as 60s. It does not apply
                     to "deployment", "halves" and "rolling"
-  --steps N         the number of faults in "messages", of restarts in "rolling", and of seeds in "seeds"
+  --steps N         the number of faults in "messages", of restarts in "rolling", and of seeds in
+                    "seeds", "absence" and "absence-tcp"
   --seed N          the same seed gives the same faults, but machines differ
   --out FOLDER      for the report (default stress-report). It keeps the results of other scenarios
   --loopback        leaves out the scenarios that need a firewall, as without root
@@ -119,7 +120,7 @@ function list(): void {
       DEFAULT_SCENARIOS.includes(name) && 'default',
     ]
     const lines = about.match(/\S.{0,95}(?=\s|$)/g) ?? []
-    const heading = `${name.padEnd(10)}  ${title} (${facts.filter(Boolean).join(', ')})`
+    const heading = `${name.padEnd(11)} ${title} (${facts.filter(Boolean).join(', ')})`
     console.log(`${[heading, ...lines].join(`\n${' '.repeat(12)}`)}\n`)
   }
 }

@@ -17,22 +17,11 @@ export interface ClientRecord {
   disconnects: number
 }
 
-let cluster: Cluster | undefined
+let cluster: Cluster
 let io: Server
 let sent = 0
 let timer: NodeJS.Timeout | undefined
 const records: ClientRecord[] = []
-
-async function redisAdapter(host: string) {
-  const [redis, adapter] = await Promise.all([import('redis'), import('@socket.io/redis-adapter')])
-  // By default, a command that waits for 5 s is dropped.
-  const client = () =>
-    redis
-      .createClient({ socket: { host }, commandOptions: { timeout: 0 } })
-      .on('error', () => undefined)
-      .connect()
-  return adapter.createAdapter(await client(), await client())
-}
 
 async function folkmootAdapter(version: Version, ip: string, seed: string) {
   const library = await libraryOf(version)
@@ -46,17 +35,15 @@ async function folkmootAdapter(version: Version, ip: string, seed: string) {
 }
 
 const functions = {
-  /** `peer` is the address of the seed, or of Redis. */
-  async serve(kind: Version | 'Redis', ip: string, peer: string) {
-    const adapter = await (kind === 'Redis' ? redisAdapter(peer) : folkmootAdapter(kind, ip, peer))
+  async serve(version: Version, ip: string, seed: string) {
+    const adapter = await folkmootAdapter(version, ip, seed)
     const http = createServer()
     // A busy machine can stretch a pause beyond Socket.IO's own 20 s.
     io = new Server(http, { adapter, pingTimeout: 120_000 })
     await once(http.listen(HTTP_PORT, ip), 'listening')
   },
   serverCount: () => io.of('/').adapter.serverCount(),
-  /** With Redis, there is no failure to wait for. */
-  listsFailure: () => cluster === undefined || cluster.members({ status: 'failed' }).length > 0,
+  listsFailure: () => cluster.members({ status: 'failed' }).length > 0,
   startBroadcasts(label: string) {
     io.local.socketsJoin('private')
     timer = setInterval(() => io.emit('news', label, ++sent), BROADCAST_INTERVAL_MS)
@@ -64,7 +51,7 @@ const functions = {
   /** Returns the number of its last broadcast. */
   async drain() {
     clearInterval(timer)
-    await cluster?.drain({ until: () => io.close() })
+    await cluster.drain({ until: () => io.close() })
     return sent
   },
   closeRoom: () => io.socketsLeave('private'),

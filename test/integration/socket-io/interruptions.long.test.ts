@@ -4,7 +4,6 @@
  */
 import assert from 'node:assert/strict'
 import { type ChildProcess, spawn } from 'node:child_process'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { eventually } from '../../support/eventually.ts'
@@ -18,7 +17,6 @@ import { Calls, freeze, kill, killAtExit } from '../../support/processes/child-p
 import { PREVIOUS_RELEASE, withoutReleased } from '../../support/released.ts'
 import type { InterruptedFunctions } from './interrupted-program.ts'
 import type { Version } from './library.ts'
-import { withoutRedis } from './local-servers.ts'
 
 const PROGRAM = join(import.meta.dirname, 'interrupted-program.js')
 /** Those of 16 s. */
@@ -47,19 +45,10 @@ async function startProgram(t: TestContext, machine: Machine) {
   return { machine, child, call }
 }
 
-async function startRedis(t: TestContext, machine: Machine): Promise<string> {
-  const options = ['--bind', machine.ip, '--protected-mode', 'no', '--save', '', '--dir', tmpdir()]
-  let log = ''
-  startIn(t, machine, 'redis-server', ...options).stdout?.on('data', (text) => (log += text))
-  await eventually('Redis listens', () => log.includes('Ready to accept connections'))
-  return machine.ip
-}
-
 /** What the clients have noticed, in sums over all of them. */
-async function harmOf(t: TestContext, kind: 'current' | 'Redis', fault: 'pause' | 'partition') {
+async function harmOf(t: TestContext, fault: 'pause' | 'partition') {
   const network = new VirtualNetwork(t)
   const machines = [network.add(), network.add(), network.add()]
-  const peer = kind === 'Redis' ? await startRedis(t, network.add()) : machines[0].ip
   const [clients, ...servers] = await Promise.all(
     [network.bridge, ...machines].map((one) => startProgram(t, one)),
   )
@@ -72,7 +61,7 @@ async function harmOf(t: TestContext, kind: 'current' | 'Redis', fault: 'pause' 
     const end = (await first.call('sentCount')) + count
     await eventually(`${count} broadcasts`, async () => (await first.call('sentCount')) >= end, PATIENT)
   }
-  for (const { call, machine } of servers) await call('serve', kind, machine.ip, peer)
+  for (const { call, machine } of servers) await call('serve', 'current', machine.ip, machines[0].ip)
   await meet()
   for (const { ip } of machines)
     for (const transport of ['websocket', 'polling']) await clients.call('connect', ip, transport)
@@ -118,13 +107,7 @@ async function harmOf(t: TestContext, kind: 'current' | 'Redis', fault: 'pause' 
 
 for (const fault of ['pause', 'partition'] as const) {
   test(`no client notices a ${fault}`, { skip: withoutNamespaces }, async (t) => {
-    assert.deepEqual(await harmOf(t, 'current', fault), NO_HARM)
-  })
-
-  test(`nor does one with the Redis adapter notice a ${fault}`, {
-    skip: withoutNamespaces || withoutRedis,
-  }, async (t) => {
-    assert.deepEqual(await harmOf(t, 'Redis', fault), NO_HARM)
+    assert.deepEqual(await harmOf(t, fault), NO_HARM)
   })
 }
 

@@ -1,7 +1,7 @@
 /** The files of a history. Each writer has its own, and writes synchronously so that a kill loses nothing. */
 import { closeSync, openSync, readdirSync, readFileSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Entry, Happening, History } from './history.ts'
+import type { Happening } from './history.ts'
 
 const EXTENSION = '.jsonl'
 
@@ -10,14 +10,14 @@ export function now(): number {
   return Number(process.hrtime.bigint() / 1_000n) / 1_000
 }
 
-export class Journal {
+export class Journal<Fact extends object = Happening> {
   readonly #file: number
 
   constructor(folder: string, writer: string) {
     this.#file = openSync(join(folder, writer + EXTENSION), 'a')
   }
 
-  write(process: string, happening: Happening): void {
+  write(process: string, happening: Fact): void {
     writeSync(this.#file, `${JSON.stringify({ at: now(), process, ...happening })}\n`)
   }
 
@@ -27,7 +27,7 @@ export class Journal {
 }
 
 /** A line that is still being written is left out. */
-export function readHistory(folder: string): History {
+export function readHistory<Entry extends { at: number }>(folder: string): Entry[] {
   return readdirSync(folder)
     .filter((file) => file.endsWith(EXTENSION))
     .flatMap((file) => readFileSync(join(folder, file), 'utf8').split('\n').slice(0, -1))

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { SeededRandom } from '../../../src/util/random.ts'
 import { eventually } from '../../support/eventually.ts'
 import { Deployment, type DeploymentOptions, type Slot } from './deployment.ts'
-import type { History } from './history.ts'
+import type { Entry, History } from './history.ts'
 import { readHistory } from './journal.ts'
 import { awaitsReport, REPORT_DUE_MS } from './rules/losses.ts'
 import { ANSWER_MS, RECOVERY_MS } from './rules/progress.ts'
@@ -47,7 +47,7 @@ export async function run(options: RunOptions): Promise<Run> {
     error = thrown
   }
   await deployment.close()
-  return { history: readHistory(options.folder), error, inTouchAfter }
+  return { history: readHistory<Entry>(options.folder), error, inTouchAfter }
 }
 
 async function playSteps(deployment: Deployment, options: RunOptions): Promise<void> {
@@ -68,6 +68,6 @@ async function playSteps(deployment: Deployment, options: RunOptions): Promise<v
 /** The traffic goes on until the rules apply to the last step too. */
 async function observeAftermath(folder: string): Promise<void> {
   await sleep(RECOVERY_MS + ANSWER_MS)
-  const isSettled = () => !awaitsReport(new Timeline(readHistory(folder)))
+  const isSettled = () => !awaitsReport(new Timeline(readHistory<Entry>(folder)))
   await eventually('all losses are reported', isSettled, { within: 3 * REPORT_DUE_MS, every: 1_000 })
 }
