@@ -13,7 +13,8 @@ async function* asEvents(messages) {
 
 /** @type {Set<import('node:http').ServerResponse>} */
 const streams = new Set()
-cluster.on('messages-lost', () => {
+cluster.on('resync', ({ causes }) => {
+  if (causes.every((cause) => cause === 'member-join')) return
   for (const response of streams) if (!response.writableEnded) response.write('event: resync\ndata:\n\n')
 })
 
