@@ -1,2 +1,2 @@
 /** The version of this package. A test compares it with `package.json`. */
-export const VERSION = '4.0.0'
+export const VERSION = '4.1.0'
