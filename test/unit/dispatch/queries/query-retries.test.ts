@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { EVENT, STATUS } from '../../../../src/mail/event-records.ts'
 import { LoneDispatch } from '../../../support/actors/dispatch-alone.ts'
 import { LoneGossip } from '../../../support/actors/gossip-alone.ts'
+import { meetAsker } from '../../../support/actors/peer-state.ts'
 
 /** The addresses to which a query was sent again since the last call. */
 function again(lone: LoneDispatch): string[] {
@@ -59,8 +60,10 @@ test('sends the same message again', () => {
   lone.gossip.receive({ type: 'resend-query', lamportTime: 1, addresses: endpoints }, lone.now)
   const [message] = lone.sentTo(999)
   const heard = new LoneGossip()
+  meetAsker(heard)
+  heard.newEvents()
   for (let i = 0; i < 2; i++) heard.receive(Buffer.from(message, 'hex'))
-  assert.deepEqual(heard.events.slice(1), ['query q@1'])
+  assert.deepEqual(heard.newEvents(), ['query q@1'])
   lone.gossip.receive({ type: 'resend-query', lamportTime: 99, addresses: endpoints }, lone.now)
   assert.deepEqual(lone.sentTo(999), [], 'of one that is unknown there is nothing to send')
 })
