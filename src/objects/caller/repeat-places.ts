@@ -1,7 +1,7 @@
 /**
  * Limits how many calls are repeated while their keys wait for a silent holder. Thousands of attempts a second
  * would slow down the calls of all other keys. The calls without a place wait here, in their order, until a call
- * with a place has ended. The limits of the caller on calls and bytes bound their number.
+ * with a place has ended or the view has changed. The limits of the caller on calls and bytes bound their number.
  */
 import type { Clock } from '../../cluster/messaging/object-hooks.ts'
 import { untilAborted } from '../../util/abort-signals.ts'
@@ -42,7 +42,10 @@ export class RepeatPlaces<Call> {
 
   /** The response to a call with a place shows that keys have opened, so all others are repeated. */
   onResponse(call: Call): void {
-    if (!this.#placed.delete(call)) return
+    if (this.#placed.delete(call)) this.repeatAll()
+  }
+
+  repeatAll(): void {
     for (const repeat of [...this.#waiting.values()]) repeat()
   }
 

@@ -19,7 +19,7 @@ test('follows a redirect at once, and remembers it for that key until the view c
   assert.deepEqual(await call, new Date(5))
   void lone.call()
   void lone.call({ key: 'other' })
-  lone.caller.onView()
+  lone.caller.onView(lone.view)
   void lone.call()
   assert.deepEqual(
     lone.requests.map(({ to }) => to),

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MAX_REPEAT_PLACES } from '../../../../src/objects/caller/repeat-places.ts'
+import { View } from '../../../../src/objects/directory/view.ts'
 import { LoneCaller } from './lone-caller.ts'
 
 const REFUSAL = 'keys wait for "b"'
@@ -63,4 +64,16 @@ test('ends all waiting calls at a shutdown', async () => {
   await lone.advance(1_000)
   for (const call of calls) await assert.rejects(call, { name: 'ClusterClosed' })
   assert.equal(lone.pendingCalls.count, MAX_REPEAT_PLACES - 1)
+})
+
+test('repeats all waiting calls when the view has changed', async () => {
+  const { lone } = await fillPlaces([{}, {}])
+  const before = lone.view
+  lone.caller.onView(before)
+  await lone.advance(200)
+  assert.equal(lone.requests.length, 0)
+  lone.view = new View(['1 a', '2 b'], ['1 a'])
+  lone.caller.onView(before)
+  await lone.advance(200)
+  assert.equal(lone.requests.length, 2)
 })
