@@ -34,6 +34,10 @@ export class QueryDoubts {
     this.#context = context
   }
 
+  get hasState(): boolean {
+    return this.#phase !== 'no state'
+  }
+
   /** The earlier process has recorded its last Lamport time. */
   continueAfter(lastTime: number): void {
     this.#phase = 'settled'

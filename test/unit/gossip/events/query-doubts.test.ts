@@ -133,3 +133,18 @@ test('needs no state after a crash of its actors, but does with a new snapshot',
     'agent@1',
   ])
 })
+
+test('dials the origin of a query once in a probe interval, until it has a state', () => {
+  const lone = new LoneGossip({ compression: false })
+  const { merge, receive } = scene(lone)
+  receive('agent', 1, 2)
+  assert.equal(lone.dialled.splice(0).length, 1)
+  lone.advance(1_000)
+  receive('agent', 3)
+  assert.equal(lone.dialled.splice(0).length, 1)
+  merge(9, WITH_SELF)
+  lone.advance(1_000)
+  lone.dialled.length = 0
+  receive('agent', 4)
+  assert.equal(lone.dialled.length, 0)
+})
