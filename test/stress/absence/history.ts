@@ -8,7 +8,7 @@ export type CommonFact =
   | { type: 'start'; member: string }
   | { type: 'end'; how: 'crash' | 'deploy' }
   | { type: 'call'; feature: string; id: number }
-  | { type: 'settled'; id: number; error?: string; mayHaveRun?: boolean }
+  | { type: 'settled'; id: number; error?: string; mayHaveRun?: boolean; isStale?: boolean }
   /** From now on, no call may fail. */
   | { type: 'recovered' }
   /** From now on, only the outcomes of calls count. */

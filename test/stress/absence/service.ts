@@ -112,6 +112,7 @@ export class Service {
         id,
         error: String(error),
         mayHaveRun: Object(error).mayHaveRun !== false,
+        isStale: Object(error).cause?.code === 'ERR_OBJECT_STALE',
       })
       return false
     }

@@ -35,7 +35,8 @@ export function judge(played: Case, features: readonly Feature[], lines: readonl
     for (const { id, process, at, settled } of calls) {
       if (settled === undefined && run.isRunning(process))
         findings.push([STUCK, `call ${id} has not settled`])
-      if (settled?.error !== undefined && at > run.recoveredAt) findings.push([STUCK, settled.error])
+      if (settled?.error !== undefined && !settled.isStale && at > run.recoveredAt)
+        findings.push([STUCK, settled.error])
     }
     if (!calls.some(({ settled }) => settled !== undefined && settled.error === undefined))
       findings.push([STUCK, 'no call has succeeded'])

@@ -17,6 +17,7 @@ import {
   REPORTED,
   REVIVED,
   SILENT,
+  STUCK,
 } from '../feature.ts'
 import { type Entry, ofType, type Run } from '../history.ts'
 
@@ -106,6 +107,10 @@ function* auditLogs(entries: readonly Entry<ObjectFact>[], run: Run, isStored: b
     const ended = crashed.filter((one) => one.key === key).map(({ id }) => id)
     const isJudged = ({ id, stream }: RecordedCall) => (stream ? ended.length === 0 : !ended.includes(id))
     const ofKey = calls.filter((call) => call.key === key && isJudged(call))
+    // If the newer copy has crashed, only the storage shows that the other one is outdated.
+    const stale = ofKey.filter(({ start, outcome }) => outcome === 'stale' && start > run.recoveredAt)
+    if (stale.length > 0)
+      yield [isStored && stale.length === 1 ? 'an outdated copy fails one later call' : STUCK, key]
     const findings = [...auditKey(ofKey)]
     yield* findings
     if (findings.every(([what]) => what === REPORTED))

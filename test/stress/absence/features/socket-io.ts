@@ -45,6 +45,7 @@ export type SocketFact =
   | { type: 'emptied' | 'secret'; id: number; listed: string[]; round: number }
   | { type: 'connecting' | 'connected' | 'left' | 'disconnected'; visit: number }
   | { type: 'read'; visit: number; id: number }
+  | { type: 'failed'; member: string }
   | { type: 'rooms'; rounds: number[] }
 
 function roundNow(): number {
@@ -93,6 +94,9 @@ export function socketIo(
         call(async (id) => send(id, aliveNames(cluster)))
       let isClosed = false
 
+      cluster.on('member-failed', ({ members }) => {
+        for (const { name } of members) record({ type: 'failed', member: name })
+      })
       reside()
       every(3_000, () => {
         const leave = visit(() => setTimeout(() => signal.aborted || leave(), Math.random() * MAX_VISIT_MS))
@@ -164,10 +168,13 @@ function* auditLosses(entries: readonly Entry<SocketFact>[], run: Run): Iterable
   for (const { visit, process, at: from } of ofType(entries, 'connected')) {
     if (left.has(visit) || !run.isRunning(process)) continue
     const until = disconnected.get(visit)
+    // If nobody has detected the absence, this is an ordinary crash for the server, which disconnects nobody.
+    const wasMissed = ofType(entries, 'failed').some(({ member }) => member === run.lifeOf(process).member)
     for (const { id, at, process: sender } of ofType(entries, 'broadcast')) {
       const readers = reads.filter((read) => read.id === id)
       if (at <= from || at > (until ?? at) || readers.some((read) => read.visit === visit)) continue
-      const isKnown = readers.length > 0 || run.isRunning(sender)
+      const { end } = run.lifeOf(sender)
+      const isKnown = end === undefined || (readers.length > 0 && (wasMissed || end.how === 'deploy'))
       const silence = isKnown ? SILENT : 'only an ended process had a broadcast'
       yield [until === undefined ? silence : REPORTED, `broadcast ${id} at client ${visit}`]
     }
