@@ -33,13 +33,16 @@ export interface Call {
 }
 
 export class Run {
+  /** The length of the absence. */
+  readonly seconds: number
   readonly lives = new Map<string, Life>()
   readonly calls = new Map<number, Call>()
   recoveredAt = Number.POSITIVE_INFINITY
   #auditedAt = Number.POSITIVE_INFINITY
   readonly #lines: readonly Line[]
 
-  constructor(lines: readonly Line[]) {
+  constructor(lines: readonly Line[], seconds: number) {
+    this.seconds = seconds
     this.#lines = lines
     for (const line of lines) if (line.feature === undefined) this.#add({ ...line, ...line.fact })
   }

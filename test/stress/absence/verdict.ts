@@ -28,7 +28,7 @@ export interface Row {
 }
 
 export function judge(played: Case, features: readonly Feature[], lines: readonly Line[]): Row[] {
-  const run = new Run(lines)
+  const run = new Run(lines, played.seconds)
   return features.map(({ name, audit, safeSeconds = Number.POSITIVE_INFINITY }) => {
     const findings = [...audit(run.entriesOf(name), run)]
     const calls = [...run.calls.values()].filter(({ feature }) => feature === name)

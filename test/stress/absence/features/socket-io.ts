@@ -52,9 +52,11 @@ function roundNow(): number {
   return Math.floor(now() / ROUND_MS)
 }
 
+/** After an absence of up to `orderedSeconds`, the fetched operations of two senders must keep their order. */
 export function socketIo(
   name: string,
   startWeb: (instance: Instance<SocketFact>) => Promise<Web>,
+  orderedSeconds = Number.POSITIVE_INFINITY,
 ): Feature<SocketFact> {
   return {
     name,
@@ -136,7 +138,7 @@ export function socketIo(
     *audit(entries, run) {
       yield* auditReads(entries, run)
       yield* auditLosses(entries, run)
-      yield* auditRooms(entries, run)
+      yield* auditRooms(entries, run, run.seconds <= orderedSeconds)
       for (const { process } of ofType(entries, 'disconnected')) yield ['a client is disconnected', process]
     },
   }
@@ -188,7 +190,7 @@ function timesOf(
   return new Map(ofType(entries, type).map(({ visit, at }) => [visit, at]))
 }
 
-function* auditRooms(entries: readonly Entry<SocketFact>[], run: Run): Iterable<Finding> {
+function* auditRooms(entries: readonly Entry<SocketFact>[], run: Run, isMerged: boolean): Iterable<Finding> {
   const removals = ofType(entries, 'emptied')
   const secrets = new Map(ofType(entries, 'secret').map((sent) => [sent.id, sent]))
   for (const { id, process, visit } of ofType(entries, 'read')) {
@@ -199,7 +201,7 @@ function* auditRooms(entries: readonly Entry<SocketFact>[], run: Run): Iterable<
     const wasFetched = ({ listed, process }: Entry<{ listed: string[] }>) =>
       run.isRunning(process) && !listed.includes(member)
     const isOrdered = earlier.some(
-      (removal) => removal.process === secret.process || (wasFetched(removal) && wasFetched(secret)),
+      (removal) => removal.process === secret.process || (isMerged && wasFetched(removal) && wasFetched(secret)),
     )
     const what = isOrdered ? REORDERED : "a write to a room overtakes another server's socketsLeave()"
     yield [what, `secret ${id} at client ${visit}`]
