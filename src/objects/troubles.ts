@@ -52,7 +52,8 @@ export const TROUBLES = {
   },
   awaitedHolder: {
     title: 'Keys wait for a holder that was declared failed',
-    effect: 'Their calls wait for up to 14 s. Unless the holder returns by then, its keys begin anew without their states',
+    effect:
+      'Their calls wait for up to 14 s. Unless the holder returns by then, its keys begin anew without their states',
     remedy: 'Check whether its host is paused or cut off',
   },
   agreement: {

@@ -201,7 +201,8 @@ function* auditRooms(entries: readonly Entry<SocketFact>[], run: Run, isMerged: 
     const wasFetched = ({ listed, process }: Entry<{ listed: string[] }>) =>
       run.isRunning(process) && !listed.includes(member)
     const isOrdered = earlier.some(
-      (removal) => removal.process === secret.process || (isMerged && wasFetched(removal) && wasFetched(secret)),
+      (removal) =>
+        removal.process === secret.process || (isMerged && wasFetched(removal) && wasFetched(secret)),
     )
     const what = isOrdered ? REORDERED : "a write to a room overtakes another server's socketsLeave()"
     yield [what, `secret ${id} at client ${visit}`]
