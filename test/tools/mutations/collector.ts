@@ -1,6 +1,6 @@
 /**
- * Stands in for the part of `node:test` that unit tests use. It collects the tests, so that each can
- * run many times in one thread: a process for each mutant would cost a hundred times as much.
+ * Stands in for the part of `node:test` that unit tests use. It collects the tests, so that a
+ * single one can run in the thread that has a planted bug.
  */
 import { mock } from 'node:test'
 

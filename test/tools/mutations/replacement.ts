@@ -13,12 +13,12 @@ export interface Bug {
   changes: readonly (readonly [right: string, wrong: string])[]
 }
 
-export function readSource(source: string): string {
+function readSource(source: string): string {
   return readFileSync(join(checkout, source), 'utf8')
 }
 
 /** Compiles `text` to take the place of the module `source`. */
-export function replacement(source: string, text: string): Replacement {
+function replacement(source: string, text: string): Replacement {
   const path = modulePath(source)
   const { outputText } = ts.transpileModule(exposePrivateFields(source, text), {
     compilerOptions: {
