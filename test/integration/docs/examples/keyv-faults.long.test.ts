@@ -163,7 +163,7 @@ async function failWrites(t: TestContext) {
   const cache = await startCache(t, {}, { timeout: 100 })
   const { sim, set, change } = cache
   const [writer, ahead, holder] = sim.nodes
-  await sim.settled(writer.cluster.setReady(false))
+  await sim.settled(writer.cluster.setTags({ starting: 'true' }))
   await sim.advance('5s')
   ahead.jumpClock(900)
   assert.ok((await set(ahead, 'old')).every(Boolean))
