@@ -170,17 +170,21 @@ function* auditLosses(entries: readonly Entry<SocketFact>[], run: Run): Iterable
   for (const { visit, process, at: from } of ofType(entries, 'connected')) {
     if (left.has(visit) || !run.isRunning(process)) continue
     const until = disconnected.get(visit)
-    // If nobody has detected the absence, this is an ordinary crash for the server, which disconnects nobody.
-    const wasMissed = ofType(entries, 'failed').some(({ member }) => member === run.lifeOf(process).member)
+    const mayMiss = mayMissOperations(entries, run, process)
     for (const { id, at, process: sender } of ofType(entries, 'broadcast')) {
       const readers = reads.filter((read) => read.id === id)
       if (at <= from || at > (until ?? at) || readers.some((read) => read.visit === visit)) continue
-      const { end } = run.lifeOf(sender)
-      const isKnown = end === undefined || (readers.length > 0 && (wasMissed || end.how === 'deploy'))
+      const isKnown = run.isRunning(sender) || (readers.length > 0 && !mayMiss(sender))
       const silence = isKnown ? SILENT : 'only an ended process had a broadcast'
       yield [until === undefined ? silence : REPORTED, `broadcast ${id} at client ${visit}`]
     }
   }
+}
+
+/** If nobody has detected a server's absence, a sender's crash is an ordinary one for it, which disconnects nobody. */
+function mayMissOperations(entries: readonly Entry<SocketFact>[], run: Run, server: string) {
+  const wasMissed = ofType(entries, 'failed').some(({ member }) => member === run.lifeOf(server).member)
+  return (sender: string): boolean => !wasMissed && run.lifeOf(sender).end?.how === 'crash'
 }
 
 function timesOf(
@@ -208,8 +212,12 @@ function* auditRooms(entries: readonly Entry<SocketFact>[], run: Run, isMerged: 
     yield [what, `secret ${id} at client ${visit}`]
   }
   const rooms = new Map(ofType(entries, 'rooms').map(({ process, rounds }) => [process, rounds]))
-  for (const { round, id } of removals) {
+  for (const { round, id, process: sender } of removals) {
     const staying = run.running.filter(({ process }) => rooms.get(process)?.includes(round))
-    for (const { process } of staying) yield [REVIVED, `a client of ${process} stays in its room after ${id}`]
+    for (const { process } of staying) {
+      const isExempt = mayMissOperations(entries, run, process)(sender)
+      const what = isExempt ? "a crashed sender's last socketsLeave() is lost" : REVIVED
+      yield [what, `a client of ${process} stays in its room after ${id}`]
+    }
   }
 }
