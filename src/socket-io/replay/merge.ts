@@ -7,8 +7,8 @@ import type { Decoded } from '../codec.ts'
 import type { Peer } from '../protocol.ts'
 import type { SentTime } from './sent-operations.ts'
 
-/** How long fetched operations wait for those of other senders. */
-const MAX_WAIT_MS = 1_000
+/** How long fetched operations wait for those of other senders. One that has started meanwhile takes over 1 s. */
+const MAX_WAIT_MS = 2_000
 
 export interface Fetched {
   readonly from: Peer

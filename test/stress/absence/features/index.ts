@@ -38,7 +38,7 @@ export function realFeatures({ store, web, redisWeb }: RealParts): Feature[] {
   return [
     ...commonFeatures(() => store().storage),
     leaderIn(store),
-    // After a longer absence, real links can recover further apart than the second for which a server waits.
+    // After a longer absence, real links can recover further apart than the 2 s for which a server waits.
     socketIo('Socket.IO', web, 15),
     { ...socketIo('Socket.IO with Redis', redisWeb), safeSeconds: 0 },
   ]

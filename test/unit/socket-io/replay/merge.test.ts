@@ -20,11 +20,11 @@ function fetched(text: string, ageMs: number): Fetched {
   return { from: peer('web'), decoded: broadcast(text), time: { at: performance.now() - ageMs, date: 0 } }
 }
 
-test('runs what arrives within a second by its times, and equal times in the order of their sender', async (t) => {
+test('runs what arrives within two seconds by its times, and equal times in the order of their sender', async (t) => {
   const sim = await virtualTime(t)
   const { merge, ran } = scene()
   const first = merge.add([fetched('2', 8_000), fetched('4', 2_000), fetched('5', 2_000)])
-  await sim.advance(990)
+  await sim.advance(1_990)
   const second = merge.add([fetched('1', 10_000), fetched('3', 6_000)])
   assert.deepEqual(ran, [])
   await sim.advance(11)
