@@ -46,7 +46,7 @@ Without flags, it plays ${DEFAULT_SCENARIOS.join(', ')}, in about five minutes.
   --for DURATION    how long the faults of each scenario last, such as 60s. It does not apply
                     to "deployment", "halves" and "rolling"
   --steps N         the number of faults in "messages", of restarts in "rolling", and of seeds in
-                    "seeds", "absence" and "absence-tcp"
+                    "seeds", "absence" and "away"
   --seed N          the same seed gives the same faults, but machines differ
   --out FOLDER      for the report (default stress-report). It keeps the results of other scenarios
   --loopback        leaves out the scenarios that need a firewall, as without root

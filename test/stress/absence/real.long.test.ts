@@ -1,4 +1,4 @@
-/** One seed of the scenario `absence-tcp`. */
+/** One seed of the scenario `away`. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { withoutRedis } from '../../integration/socket-io/local-servers.ts'

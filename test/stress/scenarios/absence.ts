@@ -87,7 +87,7 @@ export const absence: Scenario = {
 }
 
 export const realAbsence: Scenario = {
-  name: 'absence-tcp',
+  name: 'away',
   title: 'All features in an absence, with real processes',
   about: `The absences of 10 and 45 s with real TCP, PostgreSQL, a leader, and Socket.IO beside the Redis adapter. It plays ${REAL_SEEDS} seeds or \`--steps N\`, and takes \`--package\`.`,
   machines: INSTANCES + 2,
