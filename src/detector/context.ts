@@ -6,7 +6,7 @@ import { LocalNode } from '../mail/local-node.ts'
 import { framingOf } from '../options/encryption.ts'
 import type { Settings } from '../options/options.ts'
 import { Counters } from '../util/counters.ts'
-import { Lateness } from '../util/lateness.ts'
+import { TimerLag } from '../util/timer-lag.ts'
 import type { Framing } from '../wire/framing/framing.ts'
 import type { DetectorEnvironment } from './environment.ts'
 import { PacketSender } from './packet-sender.ts'
@@ -17,7 +17,7 @@ export interface DetectorContext {
   readonly settings: Settings
   readonly environment: DetectorEnvironment
   readonly clock: Clock
-  readonly lateness: Lateness
+  readonly timerLag: TimerLag
   readonly self: LocalNode
   readonly framing: Required<Framing>
   readonly packetSender: PacketSender
@@ -36,6 +36,6 @@ export function createContext(settings: Settings, environment: DetectorEnvironme
   const packetSender = new PacketSender({ settings, environment, clock, framing, counters })
   const pings = new Pings({ settings, environment, clock, self, packetSender, counters })
   const probeList = new ProbeList(environment.random, environment.records)
-  const lateness = new Lateness(clock, settings.probeInterval, () => probeList.peers + 1)
-  return { settings, environment, clock, lateness, self, framing, packetSender, pings, probeList, counters }
+  const timerLag = new TimerLag(clock, settings.probeInterval, () => probeList.peers + 1)
+  return { settings, environment, clock, timerLag, self, framing, packetSender, pings, probeList, counters }
 }

@@ -162,9 +162,9 @@ export class PeerNotice implements TimedComponent {
   }
 
   #pauseMs(earlierAttempts: number): number {
-    const { settings, lateness } = this.#context
+    const { settings, timerLag } = this.#context
     if (this.#name !== 'news') return RETRY_INTERVAL_MS
-    return (settings.gossipInterval + lateness.slackMs) * NEWS_BACKOFF_FACTOR ** earlierAttempts
+    return (settings.gossipInterval + timerLag.slackMs) * NEWS_BACKOFF_FACTOR ** earlierAttempts
   }
 
   #confirmationOf(receiver: Receiver): ConfirmationRequest | undefined {

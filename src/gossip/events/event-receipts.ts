@@ -87,9 +87,9 @@ export class EventReceipts implements TimedComponent {
 
   get wakeAt(): number {
     if (this.#awaited === undefined) return NEVER
-    const { settings, lateness } = this.#context
+    const { settings, timerLag } = this.#context
     return (
-      this.#awaited.since + (settings.gossipInterval + lateness.slackMs) * BACKOFF_FACTOR ** this.#repeats
+      this.#awaited.since + (settings.gossipInterval + timerLag.slackMs) * BACKOFF_FACTOR ** this.#repeats
     )
   }
 

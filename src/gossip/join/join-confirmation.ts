@@ -15,7 +15,7 @@ import type { Clock } from '../../mail/actor.ts'
 import type { LocalNode } from '../../mail/local-node.ts'
 import type { ResolvedAddress } from '../../mail/mail.ts'
 import type { Settings } from '../../options/options.ts'
-import type { Lateness } from '../../util/lateness.ts'
+import type { TimerLag } from '../../util/timer-lag.ts'
 import type { PushPull } from '../push-pull/push-pull.ts'
 import type { Exchange, OldEvents, Reason } from '../streams/exchange.ts'
 import type { MemberTable } from '../table/member-table.ts'
@@ -36,7 +36,7 @@ import {
 export interface ConfirmationContext {
   settings: Pick<Settings, 'probeInterval' | 'requireNodeNames' | 'confirmedBy'>
   clock: Clock
-  lateness: Pick<Lateness, 'slackMs'>
+  timerLag: Pick<TimerLag, 'slackMs'>
   self: LocalNode
   members: Pick<MemberTable, 'aliveCount' | 'findAt' | 'name'>
 }
@@ -202,8 +202,8 @@ export class JoinConfirmation {
 
   /** A member whose own timers run late waits longer, and asks less often. */
   get #timeoutMs(): number {
-    const { settings, lateness } = this.#context
-    return Math.max(TIMEOUT_PROBE_INTERVALS * settings.probeInterval, MIN_TIMEOUT_MS) + 2 * lateness.slackMs
+    const { settings, timerLag } = this.#context
+    return Math.max(TIMEOUT_PROBE_INTERVALS * settings.probeInterval, MIN_TIMEOUT_MS) + 2 * timerLag.slackMs
   }
 
   get #pollIntervalMs(): number {

@@ -99,7 +99,7 @@ export class Returns implements TimedComponent {
   }
 
   #pingWaiting(): void {
-    const { members, outbox, clock, settings, lateness } = this.#context
+    const { members, outbox, clock, settings, timerLag } = this.#context
     for (const [name, { message, retry }] of this.#waiting) {
       if (this.#pingedAt.size >= Math.min(this.#window, MAX_CONCURRENT_PINGS)) return
       if (this.#pingedAt.has(name)) continue
@@ -111,7 +111,7 @@ export class Returns implements TimedComponent {
       if (row < 0 || this.#undialled.has(row) || !isAtAddress(this.#context, row, claim))
         this.#dial({ name, claim, retry })
       else {
-        const dialAt = clock.now + settings.probeTimeout + 2 * lateness.slackMs
+        const dialAt = clock.now + settings.probeTimeout + 2 * timerLag.slackMs
         this.#pingedAt.set(name, clock.now)
         this.#undialled.set(row, { name, claim, retry, instance: members.instance.get(row), dialAt })
         outbox.toDetector({ type: 'ping-members', targets: [pingTargetOf(members, row)] })

@@ -158,7 +158,7 @@ for (const [state, delayMs, events] of [
     lone.advance(4_000)
     lone.receive(alive({ incarnation: 2, name: 'm1', port: 1 }))
     lone.newEvents()
-    lone.gossip.context.lateness.addDelay(delayMs)
+    lone.gossip.context.timerLag.addDelay(delayMs)
     lone.receive(dead('m2', 1, 'other'))
     assert.deepEqual(lone.events, events)
   })
@@ -211,7 +211,7 @@ test('judges a response to another member by the accuser that it names', () => {
 test('applies a report while it is late, if no refutation has been slow', () => {
   const lone = amongManySuspects()
   lone.newEvents()
-  lone.gossip.context.lateness.addDelay(300)
+  lone.gossip.context.timerLag.addDelay(300)
   lone.receive(dead('m2', 1, 'other'))
   assert.deepEqual(lone.events, ['failed m2 failed'])
 })

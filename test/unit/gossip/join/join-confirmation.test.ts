@@ -61,7 +61,7 @@ class JoinFixture {
       this.#due.push({ at: this.now + this.ackAfter, run: () => pings.onAck(mail.pingId) })
     }
     const settings = { probeInterval: interval, requireNodeNames: false, confirmedBy }
-    const context = { settings, clock: this, lateness: this, self: this.self, members }
+    const context = { settings, clock: this, timerLag: this, self: this.self, members }
     const pings = new JoinPings({ toDetector })
     const start = (_ip: string, _port: number, { done, reason }: Exchange) => {
       assert.equal(reason, 'sync')

@@ -13,7 +13,7 @@ const MAX_SLACK_INTERVALS = 5
 /** The load of needless suspicions grows with the square of the members. Up to this size, so does the limit. */
 const FULL_SLACK_MEMBERS = 100
 
-export class Lateness {
+export class TimerLag {
   readonly #clock: { readonly now: number }
   readonly #maxSlackMs: number
   readonly #countMembers: () => number
