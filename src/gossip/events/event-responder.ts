@@ -6,7 +6,7 @@
 import { isEqual } from '../../util/bytes.ts'
 import { TokenBucket } from '../../util/rate-limits.ts'
 import {
-  type AgedMilestone,
+  type AgedWatermark,
   MAX_RESPONSE_EVENTS,
   RESPONSE_FRAME,
   type RepairRequest,
@@ -25,7 +25,7 @@ const BUDGET = { burst: 2_500, perSecond: 10_000 }
 const RELAY_FRAME_BYTES = 64
 /**
  * Assumed latencies of a poll. The requester's first contact was earlier than it appears here by the
- * unknown latency, so the response has a milestone (see `send-history.ts`) for each order of magnitude.
+ * unknown latency, so the response has a watermark (see `send-history.ts`) for each order of magnitude.
  */
 const LATENCIES_MS = [10, 100, 1_000]
 
@@ -67,13 +67,13 @@ export class EventResponder {
       hasEnded,
       events: [],
       poll,
-      milestones: [],
+      watermarks: [],
     }
     if (isOwn) this.#onRequest(since > 0 ? this.#order.own.next : ranges[0])
     if (poll > 0) {
       if (!isOwn && !hasEnded && !this.#canHelp(request, sequence)) return
       if (since > 0 && sequence?.isUndated === false)
-        response.milestones = this.#milestonesOf(sequence, since)
+        response.watermarks = this.#watermarksOf(sequence, since)
       return this.#routes.send(from, writeRepairResponse(response), isRelayed)
     }
     const found = isOwn ? this.#kept.ownWithin(ranges) : this.#kept.othersWithin(sequence, ranges)
@@ -89,20 +89,20 @@ export class EventResponder {
     return isFlowControl || since > 0 || this.#kept.othersWithin(sequence, ranges).next().done !== true
   }
 
-  /** The send history of a sequence, with extra milestones near the requester's first contact. */
-  #milestonesOf(sequence: SenderSequence, contactAgeMs: number): AgedMilestone[] {
+  /** The send history of a sequence, with extra watermarks near the requester's first contact. */
+  #watermarksOf(sequence: SenderSequence, contactAgeMs: number): AgedWatermark[] {
     const { now } = this.#context.clock
     const { history, announced } = sequence
     const kept = this.#order.isOwn(sequence) ? this.#kept.own : this.#kept.others
-    const milestones = new Map(
+    const watermarks = new Map(
       history.aged(now, Number.POSITIVE_INFINITY, announced).map(({ seq, ageMs }) => [seq, ageMs]),
     )
     for (const latencyMs of LATENCIES_MS) {
       const event = kept.newestBy(sequence, now - contactAgeMs - latencyMs)
       if (event === undefined || event.seq > announced) continue
-      milestones.set(event.seq, Math.max(milestones.get(event.seq) ?? 0, Math.floor(now - event.at)))
+      watermarks.set(event.seq, Math.max(watermarks.get(event.seq) ?? 0, Math.floor(now - event.at)))
     }
-    return [...milestones].sort(([a], [b]) => a - b).map(([seq, ageMs]) => ({ seq, ageMs }))
+    return [...watermarks].sort(([a], [b]) => a - b).map(([seq, ageMs]) => ({ seq, ageMs }))
   }
 
   #withinBudget(found: Iterable<SequencedEvent>): Uint8Array[] {

@@ -3,7 +3,7 @@
  * sequence numbers: always that of this process, and those of other senders for a while after their
  * last event. A process that took over a member also lists the sequences of its predecessors.
  *
- * A ping may be all that a new member ever receives about a sender, so it also has a few milestones,
+ * A ping may be all that a new member ever receives about a sender, so it also has a few watermarks,
  * which date the events: see `send-history.ts`. A member that responds only to indirect probes gets
  * the list through the relay of the probe.
  */
@@ -25,10 +25,10 @@ const ACTIVE_MS = 1_000
 /** Bytes of an entry besides the name, and of all entries in a ping. */
 const ENTRY_BYTES = 14
 const MAX_LIST_BYTES = 256
-/** An entry has at most one milestone per age. Entries beyond a ping's `MAX_LIST_MILESTONES` have none. */
-const MILESTONE_AGES_MS = [1_000, 4_000, 16_000, 64_000]
-const MAX_LIST_MILESTONES = 8
-/** An idle sender updates its milestones when they have aged by this fraction. */
+/** An entry has at most one watermark per age. Entries beyond a ping's `MAX_LIST_WATERMARKS` have none. */
+const WATERMARK_AGES_MS = [1_000, 4_000, 16_000, 64_000]
+const MAX_LIST_WATERMARKS = 8
+/** An idle sender updates its watermarks when they have aged by this fraction. */
 const STALE_FRACTION = 0.25
 
 export class NewestSeqs implements TimedComponent {
@@ -82,7 +82,7 @@ export class NewestSeqs implements TimedComponent {
     const first = random.below(recent.length)
     const list: NewestEvent[] = []
     let bytes = 0
-    let milestoneCount = 0
+    let watermarkCount = 0
     for (const { source, processNumber, announced, history, isUndated } of [
       ...own,
       ...recent.slice(first),
@@ -90,13 +90,13 @@ export class NewestSeqs implements TimedComponent {
     ]) {
       bytes += source.length + ENTRY_BYTES
       if (bytes > MAX_LIST_BYTES && list.length > 0) break
-      const milestones = isUndated ? [] : history.sample(clock.now, MILESTONE_AGES_MS, announced)
-      milestoneCount += milestones.length
+      const watermarks = isUndated ? [] : history.sample(clock.now, WATERMARK_AGES_MS, announced)
+      watermarkCount += watermarks.length
       list.push({
         source,
         processNumber,
         seq: announced,
-        ...(milestoneCount <= MAX_LIST_MILESTONES && { milestones }),
+        ...(watermarkCount <= MAX_LIST_WATERMARKS && { watermarks }),
       })
     }
     this.#list = list.length === 0 ? EMPTY : writeNewest(list)

@@ -4,7 +4,7 @@
  */
 import { MAX_PEER_NAME_BYTES } from '../../wire/messages/claim.ts'
 import type {
-  AgedMilestone,
+  AgedWatermark,
   NewestEvent,
   NewestEvents,
   RepairRequest,
@@ -29,8 +29,8 @@ export function isValidOrigin(event: { sourceStart: number; sourceEnd: number; s
   return event.sourceEnd - event.sourceStart <= MAX_PEER_NAME_BYTES && event.seq <= MAX_SEQ
 }
 
-export function isValidSummary({ source, milestones }: SequenceSummary): boolean {
-  return isValidName(source) && milestones.every(isValidMilestone)
+export function isValidSummary({ source, watermarks }: SequenceSummary): boolean {
+  return isValidName(source) && watermarks.every(isValidWatermark)
 }
 
 export function isValidRequest({ from, source, ranges }: RepairRequest): boolean {
@@ -45,20 +45,20 @@ export function isValidNewest({ from, newest }: NewestEvents): boolean {
   return isValidName(from) && newest.every(isValidEntry)
 }
 
-function isValidEntry({ source, seq, milestones = [] }: NewestEvent): boolean {
+function isValidEntry({ source, seq, watermarks = [] }: NewestEvent): boolean {
   return (
     isValidName(source) &&
     seq <= MAX_SEQ &&
-    milestones.every(isValidMilestone) &&
-    (milestones.at(-1)?.seq ?? 0) <= seq
+    watermarks.every(isValidWatermark) &&
+    (watermarks.at(-1)?.seq ?? 0) <= seq
   )
 }
 
-/** Milestones must ascend by sequence number, since readers take the last milestone as the newest. */
-function isValidMilestone(
-  { seq, ageMs }: AgedMilestone,
+/** Watermarks must ascend by sequence number, since readers take the last watermark as the newest. */
+function isValidWatermark(
+  { seq, ageMs }: AgedWatermark,
   index: number,
-  milestones: readonly AgedMilestone[],
+  watermarks: readonly AgedWatermark[],
 ): boolean {
-  return seq <= MAX_SEQ && ageMs <= MAX_AGE_MS && (index === 0 || seq > milestones[index - 1].seq)
+  return seq <= MAX_SEQ && ageMs <= MAX_AGE_MS && (index === 0 || seq > watermarks[index - 1].seq)
 }

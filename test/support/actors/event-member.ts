@@ -8,7 +8,7 @@ import type { ClusterOptions } from '../../../src/options/options.ts'
 import { textOf } from '../../../src/util/bytes.ts'
 import { MESSAGE, SERF } from '../../../src/wire/message-types.ts'
 import {
-  type AgedMilestone,
+  type AgedWatermark,
   newestEventsOf,
   type RepairRequest,
   type RepairResponse,
@@ -53,7 +53,7 @@ export function answer(given: Partial<RepairResponse>): Uint8Array {
     hasEnded: false,
     events: [],
     poll: 0,
-    milestones: [],
+    watermarks: [],
     ...given,
   })
 }
@@ -63,11 +63,11 @@ export function newest(from: string, sender: string, number: number, processNumb
   return newestEventsOf(utf8(from), writeNewest([{ source: utf8(sender), processNumber, seq: number }]))
 }
 
-export const milestones = (...pairs: [seq: number, ageMs: number][]): AgedMilestone[] =>
+export const watermarks = (...pairs: [seq: number, ageMs: number][]): AgedWatermark[] =>
   pairs.map(([seq, ageMs]) => ({ seq, ageMs }))
 
-export const sequence = (sender: string, told: AgedMilestone[], processNumber = 7): SequenceSummary => ({
-  ...{ source: utf8(sender), processNumber, milestones: told },
+export const sequence = (sender: string, told: AgedWatermark[], processNumber = 7): SequenceSummary => ({
+  ...{ source: utf8(sender), processNumber, watermarks: told },
 })
 
 /** An event as a state has it. */

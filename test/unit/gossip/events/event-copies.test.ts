@@ -5,10 +5,10 @@ import {
   answer,
   EventMember,
   inState,
-  milestones,
   newest,
   numbered,
   sequence,
+  watermarks,
 } from '../../../support/actors/event-member.ts'
 import { userEvent } from '../../../support/actors/gossip-alone.ts'
 
@@ -68,7 +68,7 @@ test('delivers the original of a dropped copy, if it belongs to another sender',
 
 test('drops the copy of an event that was skipped as old', () => {
   const member = new EventMember()
-  member.merge({ sequences: [sequence('a', milestones([2, 60_000]))] })
+  member.merge({ sequences: [sequence('a', watermarks([2, 60_000]))] })
   member.receive(original(2), original(3))
   member.merge({ events: [copy(2)] })
   member.advance(10_000)

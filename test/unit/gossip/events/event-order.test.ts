@@ -5,10 +5,10 @@ import {
   answer,
   EventMember,
   inState,
-  milestones,
   newest,
   numbered,
   sequence,
+  watermarks,
 } from '../../../support/actors/event-member.ts'
 import { userEvent } from '../../../support/actors/gossip-alone.ts'
 import { utf8 } from '../../../support/text.ts'
@@ -92,10 +92,10 @@ test('orders two processes by the ages of their events, whichever is learned of 
   const member = new EventMember()
   member.advance(20_000)
   member.receive(numbered('a', 1, 8, 1))
-  member.merge({ sequences: [sequence('a', milestones([1, 30_000], [2, 9_000]))] })
+  member.merge({ sequences: [sequence('a', watermarks([1, 30_000], [2, 9_000]))] })
   member.receive(numbered('a', 2, 8, 2))
   assert.deepEqual(member.heard(), ['a-1'], 'the second event waits for the older process')
-  member.receive(answer({ first: 0, poll: 1, milestones: milestones([2, 9_000]) }))
+  member.receive(answer({ first: 0, poll: 1, watermarks: watermarks([2, 9_000]) }))
   member.receive(answer({ first: 0, events: [numbered('a', 2, 7, 50)] }))
   assert.deepEqual(member.heard(), ['a-2', 'a-2'])
 })
@@ -108,7 +108,7 @@ test('reports a late event of a process after any later process has delivered on
   member.receive(numbered('a', 2, 8, 11))
   member.advance(10)
   member.heard()
-  member.merge({ sequences: [sequence('a', milestones([1, 0]), 9)] })
+  member.merge({ sequences: [sequence('a', watermarks([1, 0]), 9)] })
   member.advance(10)
   member.receive(numbered('a', 1, 10, 30))
   member.advance(3_000)
@@ -123,7 +123,7 @@ test('puts a process that it learns of late between the two others', () => {
   member.advance(200)
   member.heard()
   member.receive(numbered('a', 1, 9, 20))
-  member.merge({ sequences: [sequence('a', milestones([1, 100]), 8)] })
+  member.merge({ sequences: [sequence('a', watermarks([1, 100]), 8)] })
   member.receive(numbered('a', 1, 8, 10))
   assert.deepEqual(member.heard(), [], 'both wait for the first process')
   member.receive(answer({ first: 0, events: [numbered('a', 2)] }))
@@ -137,7 +137,7 @@ test('puts a process that it learns of late before the two others', () => {
   member.advance(10)
   member.receive(numbered('a', 1, 9, 20))
   member.heard()
-  member.merge({ sequences: [sequence('a', milestones([1, 100]))] })
+  member.merge({ sequences: [sequence('a', watermarks([1, 100]))] })
   member.receive(numbered('a', 1))
   assert.deepEqual(member.heard(), ['1 of a lost'], 'the second process has delivered an event')
   member.receive(numbered('a', 2, 8, 11))
@@ -215,14 +215,14 @@ test('forgets the sequence that was silent for longest, and delivers none of its
   member.receive(numbered('c', 1, 9, 5_000))
   assert.deepEqual(member.heard(), ['1 of a lost', 'a-3', 'c-1'])
   assert.deepEqual([order.table.all.size, order.latest.has('a'), order.held], [4_096, false, 0])
-  member.merge({ sequences: [sequence('a', milestones([3, 20]))] })
+  member.merge({ sequences: [sequence('a', watermarks([3, 20]))] })
   assert.equal(order.table.find(utf8('a'), 0, 1, 7), undefined, 'an old sequence replaces no other')
   member.receive(numbered('a', 4, 7, 5_001))
-  member.receive(answer({ poll: 1, milestones: milestones([3, 20], [4, 0]) }))
+  member.receive(answer({ poll: 1, watermarks: watermarks([3, 20], [4, 0]) }))
   assert.deepEqual(member.heard(), ['a-4'])
   assert.ok(order.latest.has('b'), 'only the earlier process of b is forgotten')
   member.merge({
-    sequences: [sequence('new', milestones([1, 0]), 11), sequence('c', milestones([2, 20]), 9)],
+    sequences: [sequence('new', watermarks([1, 0]), 11), sequence('c', watermarks([2, 20]), 9)],
   })
   assert.ok(order.latest.has('new'))
   assert.equal(order.latest.get('c')?.newest, 2)

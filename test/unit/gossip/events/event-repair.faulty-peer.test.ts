@@ -12,10 +12,10 @@ import {
   answer,
   EventMember,
   inState,
-  milestones,
   newest,
   numbered,
   sequence,
+  watermarks,
 } from '../../../support/actors/event-member.ts'
 import { utf8 } from '../../../support/text.ts'
 
@@ -31,8 +31,8 @@ function withSender(member: EventMember, sent: number, milliseconds = 500): void
       if (to !== 'a') continue
       const all = Array.from({ length: sent }, (_, i) => i + 1)
       const wanted = all.filter((seq) => poll === 0 && seq >= ranges[0] && seq <= Math.max(...ranges))
-      const history = since > 0 ? milestones([sent, 0]) : []
-      member.receive(answer({ poll, milestones: history, events: wanted.map((seq) => numbered('a', seq)) }))
+      const history = since > 0 ? watermarks([sent, 0]) : []
+      member.receive(answer({ poll, watermarks: history, events: wanted.map((seq) => numbered('a', seq)) }))
     }
   }
 }
@@ -45,14 +45,14 @@ function withFirstEvent(): EventMember {
 }
 
 const summaries = (member: EventMember) => member.gossip.events.starts.summarize()
-const announced = (member: EventMember) => summaries(member).map((one) => one.milestones.at(-1)?.seq)
+const announced = (member: EventMember) => summaries(member).map((one) => one.watermarks.at(-1)?.seq)
 
 const CLAIMS: Record<string, (member: EventMember, seq: number) => void> = {
-  'a state': (member, seq) => member.merge({ sequences: [sequence('a', milestones([seq, 0]))] }),
+  'a state': (member, seq) => member.merge({ sequences: [sequence('a', watermarks([seq, 0]))] }),
   'a ping': (member, seq) => member.receive(newest('b', 'a', seq)),
   'an event': (member, seq) => member.receive(numbered('a', seq, 7, 1)),
-  'the milestones of a response': (member, seq) =>
-    member.receive(answer({ poll: 99, milestones: milestones([seq, 0]) })),
+  'the watermarks of a response': (member, seq) =>
+    member.receive(answer({ poll: 99, watermarks: watermarks([seq, 0]) })),
   'the first event of a response': (member, seq) => member.receive(answer({ first: seq + 1 })),
 }
 
@@ -85,20 +85,20 @@ for (const [where, claim] of Object.entries(CLAIMS)) {
 
 test('does not pass on a number that is far ahead', () => {
   const member = withFirstEvent()
-  member.merge({ sequences: [sequence('a', milestones([WRONG, 0]))] })
+  member.merge({ sequences: [sequence('a', watermarks([WRONG, 0]))] })
   member.advance(300)
   const mail = member.toDetector.findLast(({ type }) => type === 'newest-events')
   assert.ok(mail?.type === 'newest-events')
   assert.equal(readNewest(new Reader().reset(mail.bytes, 0))[0].seq, 1)
   assert.deepEqual(announced(member), [1])
   member.ask({ source: utf8('a'), processNumber: 7, poll: 1, since: 1 })
-  assert.equal(member.answers()[0].milestones.at(-1)?.seq, 1)
+  assert.equal(member.answers()[0].watermarks.at(-1)?.seq, 1)
 })
 
 test('corrects a wrong start after an event or a ping of the sender', () => {
   for (const sign of [numbered('a', 2), newest('a', 'a', 2)]) {
     const member = new EventMember({ hasJoined: false })
-    member.join({ sequences: [sequence('a', milestones([WRONG, 60_000]))] })
+    member.join({ sequences: [sequence('a', watermarks([WRONG, 60_000]))] })
     member.advance(1_000)
     member.receive(sign)
     withSender(member, 2)
@@ -117,7 +117,7 @@ test('keeps events that have overtaken the response of their sender', () => {
     const [{ poll }] = member.questions()
     // In one packet, the response would be read before the event.
     member.receive(numbered('a', overtaking))
-    member.receive(answer({ poll, milestones: milestones([1, 0]) }))
+    member.receive(answer({ poll, watermarks: watermarks([1, 0]) }))
     member.receive(numbered('a', rest))
     assert.deepEqual(member.heard(), ['a-2', 'a-3'])
     member.receive(numbered('a', overtaking))
@@ -130,7 +130,7 @@ test('takes a wrong number back while it holds an event that the sender confirms
   member.receive(newest('b', 'a', WRONG), answer({}))
   const [{ poll }] = member.questions()
   member.receive(numbered('a', 3))
-  member.receive(answer({ poll, milestones: milestones([3, 0]) }))
+  member.receive(answer({ poll, watermarks: watermarks([3, 0]) }))
   assert.equal(member.stats()['drop.event-number'], 1)
   member.receive(numbered('a', 2))
   assert.deepEqual(member.heard(), ['a-2', 'a-3'])
@@ -149,8 +149,8 @@ test('takes nothing back for a history that it has not asked for, or that confir
   member.receive(numbered('a', 2), newest('b', 'a', 3), answer({}), answer({}))
   const [{ poll }, ...more] = member.questions()
   member.receive(
-    answer({ poll: poll + 1, milestones: milestones([1, 0]) }),
-    answer({ poll, milestones: milestones([3, 0]) }),
+    answer({ poll: poll + 1, watermarks: watermarks([1, 0]) }),
+    answer({ poll, watermarks: watermarks([3, 0]) }),
   )
   assert.deepEqual(more, [])
   assert.deepEqual(announced(member), [3])
@@ -161,7 +161,7 @@ test('takes nothing back for the history of a member other than the sender', () 
   const member = withFirstEvent()
   member.receive(newest('b', 'a', 3), answer({}))
   const [{ poll }] = member.questions()
-  member.receive(answer({ first: 0, poll, milestones: milestones([1, 0]) }))
+  member.receive(answer({ first: 0, poll, watermarks: watermarks([1, 0]) }))
   assert.deepEqual(announced(member), [3])
 })
 
@@ -180,7 +180,7 @@ test('does not date an event that is far ahead for other members', () => {
   member.receive(numbered('a', WRONG, 7, 2))
   member.advance(500)
   member.ask({ source: utf8('a'), processNumber: 7, poll: 1, since: 1 })
-  assert.equal(member.answers()[0].milestones.at(-1)?.seq, 1)
+  assert.equal(member.answers()[0].watermarks.at(-1)?.seq, 1)
 })
 
 test('returns to the start of a run of losses that reaches beyond a corrected number', () => {
@@ -211,13 +211,13 @@ test('does not return to losses before a delivered event', () => {
 test('drops a sequence of a state that is out of bounds, and merges the others', () => {
   const member = new EventMember()
   const wrong = [
-    sequence(LONG_NAME, milestones([1, 0])),
-    sequence('a', milestones([HUGE, 0])),
-    sequence('b', milestones([1, 2 ** 40 + 1])),
-    sequence('c', milestones([9, 5], [2, 0])),
+    sequence(LONG_NAME, watermarks([1, 0])),
+    sequence('a', watermarks([HUGE, 0])),
+    sequence('b', watermarks([1, 2 ** 40 + 1])),
+    sequence('c', watermarks([9, 5], [2, 0])),
   ]
-  member.merge({ sequences: [...wrong, sequence(LONG_NAME.slice(1), milestones([1, 0], [4, 0]))] })
-  member.merge({ from: utf8(LONG_NAME), sequences: [sequence('d', milestones([1, 0]))] })
+  member.merge({ sequences: [...wrong, sequence(LONG_NAME.slice(1), watermarks([1, 0], [4, 0]))] })
+  member.merge({ from: utf8(LONG_NAME), sequences: [sequence('d', watermarks([1, 0]))] })
   assert.deepEqual(announced(member), [4])
   assert.equal(member.stats()['drop.event-stream'], 5)
 })
@@ -234,7 +234,7 @@ test('drops events and repair messages that are out of bounds', () => {
     newest('b', 'c', HUGE),
     newestEventsOf(utf8('b'), writeNewest(entries)),
     answer({ first: HUGE }),
-    answer({ poll: 1, milestones: milestones([HUGE, 0]) }),
+    answer({ poll: 1, watermarks: watermarks([HUGE, 0]) }),
     answer({ events: Array.from({ length: 1_025 }, () => numbered('a', 2)) }),
   )
   member.ask({ source: utf8(LONG_NAME), poll: 1, since: 1 })
@@ -265,7 +265,7 @@ test('repairs the sequences of senders that are gone within one budget, apart fr
   const member = withFirstEvent()
   member.advance(1_000)
   member.merge({
-    sequences: Array.from({ length: 4_000 }, (_, i) => sequence(`job-${i}`, milestones([1, 0], [5, 0]), i)),
+    sequences: Array.from({ length: 4_000 }, (_, i) => sequence(`job-${i}`, watermarks([1, 0], [5, 0]), i)),
   })
   // The request is then due right after the second round of polls, which empties the budget.
   member.advance(20)
@@ -308,7 +308,7 @@ test('keeps no watch connection for an overlong name', () => {
 test('orders and repairs events whose numbers and times pass 32 bits', () => {
   const member = new EventMember({ hasJoined: false })
   const seqs = [2 ** 32 - 1, 2 ** 32, 2 ** 32 + 1]
-  member.join({ eventTime: seqs[0], sequences: [sequence('a', milestones([seqs[0] - 1, 60_000]))] })
+  member.join({ eventTime: seqs[0], sequences: [sequence('a', watermarks([seqs[0] - 1, 60_000]))] })
   member.receive(numbered('a', seqs[0]), numbered('a', seqs[2]))
   member.advance(500)
   assert.ok(member.questions().some(({ ranges }) => ranges.join() === `${seqs[1]},${seqs[1]}`))

@@ -8,10 +8,10 @@ import { Reader } from '../../../../src/wire/msgpack/reader.ts'
 import {
   answer,
   EventMember,
-  milestones,
   newest,
   numbered,
   sequence,
+  watermarks,
 } from '../../../support/actors/event-member.ts'
 import { alive, dead, OLD_VERSIONS } from '../../../support/actors/gossip-alone.ts'
 import { utf8 } from '../../../support/text.ts'
@@ -217,9 +217,9 @@ test('turns to the member that reported the events if their sender is gone', () 
       end(member)
       member.receive(newest('a', 'a', 1))
       if (tell === 'ping') member.receive(newest('c', 'a', 2))
-      else member.merge({ from: utf8('c'), sequences: [sequence('a', milestones([2, 0]))] })
+      else member.merge({ from: utf8('c'), sequences: [sequence('a', watermarks([2, 0]))] })
       member.receive(newest('b', 'a', 2))
-      member.merge({ sequences: [sequence('a', milestones([2, 0]))] })
+      member.merge({ sequences: [sequence('a', watermarks([2, 0]))] })
       assert.deepEqual(asked(member, 180), ['request c 2,2', 'poll a 2,2', 'poll c 2,2'])
     }
 })
@@ -282,7 +282,7 @@ test('responds with its own events, and with those of others', () => {
   assert.equal(member.stats()['events.repaired'], 6)
 })
 
-test('adds exact milestones around the first contact of a requester to a long history', () => {
+test('adds exact watermarks around the first contact of a requester to a long history', () => {
   const member = new EventMember()
   for (let second = 1; second <= 200; second++) {
     member.send()
@@ -293,7 +293,7 @@ test('adds exact milestones around the first contact of a requester to a long hi
     const old = member
       .answers()
       .at(-1)
-      ?.milestones.findLast(({ ageMs }) => ageMs > since)
+      ?.watermarks.findLast(({ ageMs }) => ageMs > since)
     assert.equal(old?.seq, 201 - Math.ceil(since / 1_000))
   }
 })
@@ -307,10 +307,10 @@ test('responds to a poll without events, and with the history if the start is as
   assert.deepEqual(
     member
       .answers()
-      .map(({ poll, first, events, milestones, via }) => [poll, first, events, milestones, via !== '']),
+      .map(({ poll, first, events, watermarks, via }) => [poll, first, events, watermarks, via !== '']),
     [
       [5, 1, [], [], false],
-      [6, 1, [], milestones([1, 500]), true],
+      [6, 1, [], watermarks([1, 500]), true],
     ],
   )
 })
@@ -485,14 +485,14 @@ test('responds to a request for events that it has not sent, so that the request
   )
 })
 
-test('has pings carry at most eight milestones', () => {
+test('has pings carry at most eight watermarks', () => {
   const member = new EventMember()
   member.receive(...Array.from({ length: 12 }, (_, i) => numbered(`job-${i + 10}`, 1)))
   member.advance(2_500)
   const mail = member.toDetector.findLast(({ type }) => type === 'newest-events')
   assert.ok(mail?.type === 'newest-events')
   const listed = readNewest(new Reader().reset(mail.bytes, 0))
-  assert.deepEqual([listed.length, listed.flatMap(({ milestones = [] }) => milestones).length], [12, 8])
+  assert.deepEqual([listed.length, listed.flatMap(({ watermarks = [] }) => watermarks).length], [12, 8])
 })
 
 test('relays the newest numbers to a member that acknowledges indirectly, unless it may be an agent', () => {

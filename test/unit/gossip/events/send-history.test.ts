@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SendHistory } from '../../../../src/gossip/events/send-history.ts'
-import { milestones } from '../../../support/actors/event-member.ts'
+import { watermarks } from '../../../support/actors/event-member.ts'
 import fc from '../../../support/fast-check.ts'
 
 const ALL = Number.POSITIVE_INFINITY
@@ -25,7 +25,7 @@ test('never takes an event for older than it is', () => {
   )
 })
 
-test('keeps 32 milestones, more of them for recent events', () => {
+test('keeps 32 watermarks, more of them for recent events', () => {
   const history = new SendHistory()
   for (let number = 1; number <= 10_000; number++) history.add(number, number * 20)
   assert.equal(history.aged(200_000, ALL).length, 32)
@@ -33,17 +33,17 @@ test('keeps 32 milestones, more of them for recent events', () => {
     assert.ok(history.sentBefore((10_000 - back) * 20) > 10_000 - 2 * back)
 })
 
-test('keeps the earliest time of each number, and few milestones of a burst', () => {
+test('keeps the earliest time of each number, and few watermarks of a burst', () => {
   const history = new SendHistory()
   for (const number of [1, 2, 3, 4]) history.add(number, 100 + number)
   history.add(4, 150)
-  assert.deepEqual(history.aged(200, ALL), milestones([1, 99], [4, 96]))
-  history.merge(milestones([2, 150], [3, 10], [6, 0]), 200)
-  assert.deepEqual(history.aged(200, ALL), milestones([2, 150], [4, 96], [6, 0]))
+  assert.deepEqual(history.aged(200, ALL), watermarks([1, 99], [4, 96]))
+  history.merge(watermarks([2, 150], [3, 10], [6, 0]), 200)
+  assert.deepEqual(history.aged(200, ALL), watermarks([2, 150], [4, 96], [6, 0]))
 })
 
-test('samples the last milestone of each age', () => {
+test('samples the last watermark of each age', () => {
   const history = new SendHistory()
-  history.merge(milestones([1, 9_000], [2, 5_000], [3, 3_000], [4, 2_000], [5, 500]), 10_000)
-  assert.deepEqual(history.sample(10_000, [1_000, 4_000, 16_000], ALL), milestones([2, 5_000], [4, 2_000]))
+  history.merge(watermarks([1, 9_000], [2, 5_000], [3, 3_000], [4, 2_000], [5, 500]), 10_000)
+  assert.deepEqual(history.sample(10_000, [1_000, 4_000, 16_000], ALL), watermarks([2, 5_000], [4, 2_000]))
 })

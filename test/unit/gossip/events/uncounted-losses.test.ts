@@ -5,15 +5,15 @@ import { textOf } from '../../../../src/util/bytes.ts'
 import {
   answer,
   EventMember,
-  milestones,
   newest,
   numbered,
   sequence,
+  watermarks,
 } from '../../../support/actors/event-member.ts'
 
 const HOUR = 3_600_000
 const jobs = (count: number, ageMs: number) =>
-  Array.from({ length: count }, (_, i) => sequence(`job-${i}`, milestones([1, ageMs]), 100 + i))
+  Array.from({ length: count }, (_, i) => sequence(`job-${i}`, watermarks([1, ageMs]), 100 + i))
 const listed = ({ gossip }: EventMember) =>
   gossip.events.starts.summarize().map(({ source }) => textOf(source))
 
@@ -35,22 +35,22 @@ function afterEviction(): EventMember {
 
 test('reports an unknown sender from before an eviction once, unless it predates this member', () => {
   const member = afterEviction()
-  member.merge({ sequences: [sequence('b', milestones([1, 5_000]))] })
+  member.merge({ sequences: [sequence('b', watermarks([1, 5_000]))] })
   assert.equal(reports(member), 0)
-  member.merge({ sequences: [sequence('b', milestones([1, 500]))] })
+  member.merge({ sequences: [sequence('b', watermarks([1, 500]))] })
   assert.equal(reports(member), 1)
   member.advance(60_000)
-  member.merge({ sequences: [sequence('b', milestones([1, 60_500]))] })
+  member.merge({ sequences: [sequence('b', watermarks([1, 60_500]))] })
   assert.equal(reports(member), 1)
 })
 
 test('reports the skipped events of an evicted sender that returns, at most every 30 s', () => {
   const member = afterEviction()
   member.receive(numbered('a', 3, 7, 5_000))
-  member.receive(answer({ poll: 1, milestones: milestones([2, 500], [3, 0]) }))
+  member.receive(answer({ poll: 1, watermarks: watermarks([2, 500], [3, 0]) }))
   assert.deepEqual([member.heard().at(-1), reports(member)], ['a-3', 1])
   member.advance(1_000)
-  member.merge({ sequences: [sequence('b', milestones([1, 500]))] })
+  member.merge({ sequences: [sequence('b', watermarks([1, 500]))] })
   member.advance(28_000)
   assert.equal(reports(member), 1)
   member.advance(1_000)
@@ -72,7 +72,7 @@ test('reports a missed event in a state whose writer may have evicted other send
   ]) {
     const member = new EventMember()
     member.advance(1_000)
-    member.merge({ sequences: [...jobs(count - 1, 5_000), sequence('b', milestones([1, 500]))] })
+    member.merge({ sequences: [...jobs(count - 1, 5_000), sequence('b', watermarks([1, 500]))] })
     assert.equal(reports(member), expected)
   }
 })
@@ -81,7 +81,7 @@ test('reports a missed event that is older than a day, and passes it on for a da
   const member = new EventMember()
   member.advance(1_000)
   member.suspendedMs += 30 * HOUR
-  const idle = (name: string, hours: number) => sequence(name, milestones([1, hours * HOUR]))
+  const idle = (name: string, hours: number) => sequence(name, watermarks([1, hours * HOUR]))
   member.merge({ sequences: [idle('earlier', 40), idle('recent', 23)] })
   assert.deepEqual([reports(member), listed(member)], [0, ['earlier', 'recent']])
   member.merge({ sequences: [idle('missed', 26), idle('latest', 25)] })
@@ -100,7 +100,7 @@ test('reports nothing of a full state that welcomes this member', () => {
 test('reports nothing after an eviction for a sender whose events it has delivered', () => {
   const member = afterEviction()
   member.advance(1_000)
-  member.merge({ sequences: [sequence('job-5', milestones([1, 1_000]), 105)] })
+  member.merge({ sequences: [sequence('job-5', watermarks([1, 1_000]), 105)] })
   assert.equal(reports(member), 0)
 })
 
@@ -108,9 +108,9 @@ test('reports nothing after an eviction for events from before the join that a p
   const member = new EventMember()
   member.receive(numbered('a', 1))
   member.advance(1_000)
-  member.merge({ sequences: [sequence('b', milestones([1, 5_000]))] })
+  member.merge({ sequences: [sequence('b', watermarks([1, 5_000]))] })
   member.receive(newest('b', 'b', 2))
   member.receive(...Array.from({ length: 4_095 }, (_, i) => numbered(`job-${i}`, 1, 100 + i, 2 + i)))
-  member.merge({ sequences: [sequence('b', milestones([1, 500]))] })
+  member.merge({ sequences: [sequence('b', watermarks([1, 500]))] })
   assert.equal(reports(member), 0)
 })
