@@ -126,7 +126,7 @@ function isOfApplication({ topic, call }: Request): boolean {
 }
 
 function isCallOver({ isCancelled, call }: Request): boolean {
-  return isCancelled && !call.keeper?.isRetrying
+  return isCancelled && !call.retriedCall?.isRetrying
 }
 
 /** Work that is busy while it has names. */

@@ -5,7 +5,7 @@
 import { ClusterClosed } from '../../errors/errors.ts'
 import { RequestFailed } from '../../errors/links.ts'
 import { payloadStart } from '../../links/frames/protocol.ts'
-import type { Keeper, Request } from '../../links/sending/request.ts'
+import type { Request, RetriedCallHooks } from '../../links/sending/request.ts'
 import type { Sender, SendOptions } from '../../links/sending/sender.ts'
 import type { Reply, ReplyStream, RequestTarget } from '../../links/types.ts'
 import { type Deferred, deferred } from '../../util/deferred.ts'
@@ -18,7 +18,7 @@ export interface RetryContext {
 
 export type CallResult = Reply | ReplyStream
 
-export abstract class RetriedCall implements Keeper {
+export abstract class RetriedCall implements RetriedCallHooks {
   abstract readonly method: string
   abstract readonly order: number
   abstract readonly topic: string

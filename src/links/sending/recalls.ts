@@ -74,5 +74,5 @@ function canMove(item: Outgoing): item is Request {
 }
 
 function byOrder(a: Request, b: Request): number {
-  return (a.call.keeper?.order ?? 0) - (b.call.keeper?.order ?? 0)
+  return (a.call.retriedCall?.order ?? 0) - (b.call.retriedCall?.order ?? 0)
 }

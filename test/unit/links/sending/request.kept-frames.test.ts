@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { payloadStart } from '../../../../src/links/frames/protocol.ts'
-import type { Keeper } from '../../../../src/links/sending/request.ts'
+import type { RetriedCallHooks } from '../../../../src/links/sending/request.ts'
 import type { Message } from '../../../../src/links/types.ts'
 import { deferred } from '../../../../src/util/deferred.ts'
 import type { LinkProcess } from '../../../support/link-world.ts'
@@ -13,7 +13,7 @@ import { MiB, never, pair, WITH_KEY } from '../scene.ts'
 const isFreed = (frame: Buffer): boolean => frame.every((byte) => byte === 0xdd)
 const textOf = (frame: Buffer): string => frame.subarray(payloadStart(frame)).toString()
 
-const KEEPER: Omit<Keeper, 'keepFrame'> = {
+const RETRIED_CALL: Omit<RetriedCallHooks, 'keepFrame'> = {
   method: 'requestOwner',
   order: 0,
   hasTimeout: false,
@@ -24,8 +24,8 @@ const KEEPER: Omit<Keeper, 'keepFrame'> = {
 
 function sendKept({ links }: LinkProcess, topic: string, text: string, stream = false) {
   const frames: Buffer[] = []
-  const keeper = { ...KEEPER, keepFrame: (frame: Buffer) => frames.push(frame) }
-  const response = links.sender.request('b', topic, text, { stream }, keeper)
+  const retriedCall = { ...RETRIED_CALL, keepFrame: (frame: Buffer) => frames.push(frame) }
+  const response = links.sender.request('b', topic, text, { stream }, retriedCall)
   return { response, frame: frames[0] }
 }
 
@@ -44,7 +44,7 @@ for (const [keys, options] of Object.entries({ 'without keys': {}, 'with keys': 
   for (const bytes of [5_000, MiB]) {
     const text = 'x'.repeat(bytes)
 
-    test(`a keeper has its ${bytes} bytes until the response, ${keys}`, async () => {
+    test(`a retried call has its ${bytes} bytes until the response, ${keys}`, async () => {
       const { world, a, b } = await pair(options)
       const upload = held()
       b.subscribe('upload', upload.handler)
@@ -56,7 +56,7 @@ for (const [keys, options] of Object.entries({ 'without keys': {}, 'with keys': 
       assert.ok(isFreed(frame))
     })
 
-    test(`a keeper has its ${bytes} bytes after a failure, ${keys}`, async () => {
+    test(`a retried call has its ${bytes} bytes after a failure, ${keys}`, async () => {
       const { world, a } = await pair(options)
       const { response, frame } = sendKept(a, 'nobody subscribes', text)
       assert.ok((await world.outcome(response)) instanceof Error)

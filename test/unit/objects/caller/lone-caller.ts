@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { INTERNALS } from '../../../../src/cluster/internals.ts'
 import { type RemoteError, RequestFailed, type RequestFailure } from '../../../../src/errors/links.ts'
-import type { Keeper } from '../../../../src/links/sending/request.ts'
+import type { RetriedCallHooks } from '../../../../src/links/sending/request.ts'
 import type { SendOptions } from '../../../../src/links/sending/sender.ts'
 import type { Subscriber } from '../../../../src/links/types.ts'
 import { CallFailures } from '../../../../src/objects/caller/call-failures.ts'
@@ -110,11 +110,17 @@ export class LoneCaller {
     return this.#onUpdate?.({ json: () => updates })
   }
 
-  #request(to: Subscriber | undefined, topic: string, _: unknown, options: SendOptions, keeper: Keeper) {
+  #request(
+    to: Subscriber | undefined,
+    topic: string,
+    _: unknown,
+    options: SendOptions,
+    retriedCall: RetriedCallHooks,
+  ) {
     const { promise, resolve, reject } = deferred<unknown>()
     const fail: SentRequest['fail'] = (reason, mayHaveRun, cause) =>
       reject(new RequestFailed({ member: to?.name, topic }, reason, mayHaveRun, cause))
-    keeper.keepFrame(Object({ length: this.frameBytes, subarray() {} }))
+    retriedCall.keepFrame(Object({ length: this.frameBytes, subarray() {} }))
     if (options.signal !== undefined) onAbort(options.signal, () => reject(options.signal?.reason))
     if (to === undefined) fail('not-alive', false)
     else
