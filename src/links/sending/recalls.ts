@@ -50,7 +50,7 @@ export class Recalls {
     const held = this.#held ?? []
     this.#held = undefined
     // A large request stays in the queue once it is begun, so it may have been sent since.
-    for (const request of held.sort(byOrder)) if (request.carrier === undefined) request.giveBack()
+    for (const request of held.sort(byOrder)) if (request.link === undefined) request.giveBack()
   }
 
   #recall(held: readonly Request[]): void {

@@ -64,7 +64,7 @@ export const PLANTED_BUGS: Record<Rule, PlantedBug> = {
   'no false mayHaveRun': {
     what: 'a sent request that fails counts as not run',
     source: 'src/links/sending/request.ts',
-    changes: [['this.carrier !== undefined, detail', 'false, detail']],
+    changes: [['this.link !== undefined, detail', 'false, detail']],
     // Whether a request runs after its timeout depends on timing, and one step can miss that.
     steps: Array.from({ length: 3 }, () => 'short life beside a blocked subscriber'),
   },
