@@ -15,7 +15,7 @@ const SILENT_TICKS = 6
 const GRACE_TICKS = 4
 
 /** A connection that carries nothing, and only waits for the peer's first frame. */
-class CanaryLink extends Link {
+class TestConnection extends Link {
   hasResponded = false
   ticks = 0
   readonly #onEnded: (link: Link) => void
@@ -43,20 +43,20 @@ class CanaryLink extends Link {
   }
 }
 
-export interface CanaryDialer {
+export interface TestConnectionDialer {
   dial(link: Link): void
   finished(link: Link): void
 }
 
 export class SilenceMonitor {
   readonly #context: LinkContext
-  readonly #dialer: CanaryDialer
-  #canary: CanaryLink | undefined
+  readonly #dialer: TestConnectionDialer
+  #testConnection: TestConnection | undefined
   #receivedBytes = 0
   #silentTicks = 0
   #ticksSinceRelied: number | undefined
 
-  constructor(context: LinkContext, dialer: CanaryDialer) {
+  constructor(context: LinkContext, dialer: TestConnectionDialer) {
     this.#context = context
     this.#dialer = dialer
   }
@@ -86,25 +86,25 @@ export class SilenceMonitor {
     if (isDelivered || receivedBytes !== this.#receivedBytes) this.reset()
     else this.#silentTicks += 1
     this.#receivedBytes = receivedBytes
-    const canary = this.#canary
-    if (canary === undefined) {
-      if (this.isSilent) this.#startCanary()
+    const testConnection = this.#testConnection
+    if (testConnection === undefined) {
+      if (this.isSilent) this.#openTestConnection()
       return false
     }
-    canary.ticks += 1
-    if (canary.hasResponded) return canary.ticks >= GRACE_TICKS
-    if (canary.isClosed || canary.ticks > HANDSHAKE_TIMEOUT_TICKS) this.reset()
+    testConnection.ticks += 1
+    if (testConnection.hasResponded) return testConnection.ticks >= GRACE_TICKS
+    if (testConnection.isClosed || testConnection.ticks > HANDSHAKE_TIMEOUT_TICKS) this.reset()
     return false
   }
 
   reset(): void {
-    this.#canary?.close('the link is no longer checked')
-    this.#canary = undefined
+    this.#testConnection?.close('the link is no longer checked')
+    this.#testConnection = undefined
     this.#silentTicks = 0
   }
 
-  #startCanary(): void {
-    this.#canary = new CanaryLink(this.#context, (link) => this.#dialer.finished(link))
-    this.#dialer.dial(this.#canary)
+  #openTestConnection(): void {
+    this.#testConnection = new TestConnection(this.#context, (link) => this.#dialer.finished(link))
+    this.#dialer.dial(this.#testConnection)
   }
 }
