@@ -41,9 +41,9 @@ export class Responses {
   }
 
   /** Small requests can ask for large responses, so no further one runs while many wait. */
-  isCongested(topic: string): boolean {
-    const { congestionBytes } = this.#context.memory
-    return this.bytes >= congestionBytes.link || this.#outbox.bytesOf(topic) >= congestionBytes.topic
+  isAtUnsentLimit(topic: string): boolean {
+    const { maxUnsentBytes } = this.#context.memory
+    return this.bytes >= maxUnsentBytes.link || this.#outbox.bytesOf(topic) >= maxUnsentBytes.topic
   }
 
   /** `hasRead`: the caller has confirmed something on this link. */

@@ -164,13 +164,13 @@ test('drops a response that it has begun only with its link', () => {
   assert.deepEqual(responses.bytes, 0)
 })
 
-test('is congested from 4 MiB of a topic, or 32 MiB of a link', () => {
+test('is at the limit of unsent responses from 4 MiB of a topic, or 32 MiB of a link', () => {
   const { responses } = responding()
   responses.add(sized(4 * MiB - LANE), true)
-  assert.equal(responses.isCongested('t'), true)
-  assert.equal(responses.isCongested('u'), false)
+  assert.equal(responses.isAtUnsentLimit('t'), true)
+  assert.equal(responses.isAtUnsentLimit('u'), false)
   responses.add(sized(28 * MiB), true)
-  assert.deepEqual(responses.isCongested('u'), true)
+  assert.deepEqual(responses.isAtUnsentLimit('u'), true)
 })
 
 test('keeps more than 64 MiB only for a caller that reads', () => {

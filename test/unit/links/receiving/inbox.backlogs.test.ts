@@ -547,7 +547,7 @@ test('derives each limit from a small budget, and reports the fullest account', 
   assert.deepEqual(memory.maxHeldBytes, { sender: 1_024, reserve: 80 })
   assert.deepEqual(memory.maxQueuedBytes, { topic: 320, peer: 480 })
   assert.deepEqual(memory.maxRunningBytes, { topic: 160, sender: 320 })
-  assert.deepEqual(memory.congestionBytes, { topic: 80, link: 320 })
+  assert.deepEqual(memory.maxUnsentBytes, { topic: 80, link: 320 })
   for (const account of accounts) account.bytes = 80
   assert.deepEqual(
     ['memory.used.bytes', 'queued.bytes', 'memory.utilization'].map((name) => a.stats[`links.${name}`]),

@@ -49,7 +49,7 @@ function receiving(concurrency = Number.POSITIVE_INFINITY, changes: Partial<Link
       origin,
       requests: new IdMap(),
       deadlines: { deadline: Number.POSITIVE_INFINITY },
-      isCongested: () => false,
+      isAtUnsentLimit: () => false,
       respond: () => 0,
       fail: (_call, reason) => log.push(reason),
       onQueued() {},
@@ -220,24 +220,24 @@ test('lets a request wait at the concurrency of its subscription while memory is
   assert.equal(running.length, 1)
 })
 
-test('holds back only the requests of a congested caller, and lets other senders pass', async () => {
+test('holds back only the requests of a caller with too many unsent responses, and lets other senders pass', async () => {
   const { send, sender, caller, origin, running, finish, inbox, turn } = receiving(1)
   send()
   send('t', REQUEST)
   sender('c').send()
   turn()
-  caller.isCongested = () => true
+  caller.isAtUnsentLimit = () => true
   await finish()
   assert.deepEqual(running[0].message.source, 'c')
   await finish()
   send('u')
   assert.deepEqual(running.length, 1)
   await finish()
-  caller.isCongested = () => false
+  caller.isAtUnsentLimit = () => false
   inbox.onResponsesSent(origin)
   turn()
   assert.equal(running[0].message.isRequest, true)
-  assert.equal(origin.congested.size, 0)
+  assert.equal(origin.lanesAtUnsentLimit.size, 0)
 })
 
 test('needs no memory or turn for a message that nobody wants', () => {

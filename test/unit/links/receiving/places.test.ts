@@ -79,7 +79,7 @@ test('a caller gets no place until it has read its responses', async () => {
   const { finish } = hold('t', { concurrency: 1 })
   link.isPaused = true
   await link.send(JOBS, 'request t #1', 'want t #1')
-  await finish(new Uint8Array(a.links.memory.congestionBytes.link + MiB))
+  await finish(new Uint8Array(a.links.memory.maxUnsentBytes.link + MiB))
   assert.equal(link.take('places'), '')
   await link.resume()
   assert.equal(link.take('places'), 'places t #1')
