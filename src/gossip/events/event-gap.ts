@@ -113,11 +113,11 @@ export class EventGap {
   /** When `expiredUntil`, `request` or `poll` may return something. */
   get wakeAt(): number {
     const waiting = this.#detected.at(this.#due)
-    const { next } = this.#sequence
+    const { hasStart, next } = this.#sequence
     return Math.min(
       this.#expiresAt,
       this.#nextPollAt,
-      next > 0 && waiting !== undefined ? waiting.at + this.#holdMs : Number.POSITIVE_INFINITY,
+      hasStart && waiting !== undefined ? waiting.at + this.#holdMs : Number.POSITIVE_INFINITY,
       this.#dueUntil > Math.max(this.#requestedUntil, next - 1) ? this.#requestAt : Number.POSITIVE_INFINITY,
     )
   }
@@ -133,8 +133,8 @@ export class EventGap {
 
   /** The events to request now, as pairs of a first and a last number. */
   request(now: number): number[] {
-    const { next } = this.#sequence
-    if (next === 0) return []
+    const { hasStart, next } = this.#sequence
+    if (!hasStart) return []
     while (this.#due < this.#detected.length && this.#detected[this.#due].at + this.#holdMs <= now)
       this.#due += 1
     const first = Math.max(next, this.#requestedUntil + 1)
@@ -154,10 +154,10 @@ export class EventGap {
    */
   poll(now: number): number[] {
     if (now < this.#nextPollAt) return []
-    const { next, newest } = this.#sequence
+    const { hasStart, next, newest } = this.#sequence
     this.silentPolls += 1
     this.#pollAt = now + this.#pollAfterMs
-    return next === 0 ? [newest, newest] : this.#missing(next, this.#requestedUntil, MAX_IN_FLIGHT).ranges
+    return hasStart ? this.#missing(next, this.#requestedUntil, MAX_IN_FLIGHT).ranges : [newest, newest]
   }
 
   onPollSent(id: number, route: Route, now: number): void {
@@ -172,8 +172,8 @@ export class EventGap {
     const path = this.#path
     const sample = Math.min(MAX_ROUND_TRIP_MS, now - poll.sentAt)
     path.roundTripMs = Math.max(sample, path.roundTripMs + RECOVERY_WEIGHT * (sample - path.roundTripMs))
-    // The start of the sequence is still unknown. A response that settles it replaces this gap.
-    if (this.#sequence.next === 0) return []
+    // A response that settles the start replaces this gap.
+    if (!this.#sequence.hasStart) return []
     this.silentPolls = 0
     const lost = this.#missing(this.#sequence.next, poll.covers, MAX_IN_FLIGHT).ranges
     if (lost.length === 0) return lost
@@ -196,9 +196,8 @@ export class EventGap {
     this.#extendedUntil = this.#pollAt + SHORT_TIMEOUT_MS
   }
 
-  /** Also true while the start of the sequence is unknown. */
   get #isWaitingForResponse(): boolean {
-    return this.#requestedUntil >= this.#sequence.next
+    return !this.#sequence.hasStart || this.#requestedUntil >= this.#sequence.next
   }
 
   get #nextPollAt(): number {
@@ -232,9 +231,9 @@ export class EventGap {
   }
 
   get #timeoutMs(): number {
-    const { hasEnded, held, next } = this.#sequence
+    const { hasEnded, hasStart, held } = this.#sequence
     const isUnreachable = !this.#isLossy && this.silentPolls > POLLS_BEFORE_BACKOFF
-    const isShort = hasEnded || next === 0 || (isUnreachable && held.size > 0)
+    const isShort = hasEnded || !hasStart || (isUnreachable && held.size > 0)
     return (isShort ? SHORT_TIMEOUT_MS : TIMEOUT_MS) + TIMEOUT_ROUND_TRIPS * this.#path.roundTripMs
   }
 

@@ -113,14 +113,14 @@ export class EventOrder {
 
   /** Events up to this number are old, unless the start of the sequence is fixed already. */
   skipOld(sequence: SenderSequence, seq: number): void {
-    if (sequence.next > 0 || seq < sequence.first) return
+    if (sequence.hasStart || seq < sequence.first) return
     sequence.first = seq + 1
     if (sequence.parked.size > 0) this.started.add(sequence)
   }
 
   /** Starts delivery at `sequence.first`, the first event that is not old, unless it has started. */
   begin(sequence: SenderSequence): void {
-    if (sequence.next > 0) return
+    if (sequence.hasStart) return
     sequence.next = sequence.first
     // Requests for events get fresh deadlines.
     this.gaps.delete(sequence)
@@ -311,7 +311,7 @@ export class EventOrder {
 
   /** Reports everything that a sequence is missing as lost, if its start is known. */
   #close(sequence: SenderSequence): void {
-    if (sequence.next > 0) this.giveUp(sequence, sequence.newest + 1)
+    if (sequence.hasStart) this.giveUp(sequence, sequence.newest + 1)
   }
 
   #forgetOldest(): void {
