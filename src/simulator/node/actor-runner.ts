@@ -5,6 +5,7 @@
  */
 import type { Actor, Lane, Mailbox } from '../../mail/actor.ts'
 import type { SeededRandom } from '../../util/random.ts'
+import { lend } from '../lent-bytes.ts'
 import type { Schedule } from '../schedule.ts'
 import type { PricedMail, SharedCpu } from '../shared-cpu.ts'
 
@@ -22,6 +23,13 @@ const DATAGRAMS_PER_TURN = 32
 const SOCKET_BUFFER_DATAGRAMS = 2_048
 
 export type Handling = 'clone' | 'pass' | 'share'
+
+/** A datagram is only lent. So are the messages that the detector hands off, whose buffer holds many. */
+function deliver<Mail extends AnyMail>(actor: Actor<Mail>, mail: Mail, now: number): void {
+  const isLent = mail.type === 'packet' || mail.type === 'messages'
+  if (isLent && mail.bytes !== undefined) lend(mail.bytes, (bytes) => actor.receive({ ...mail, bytes }, now))
+  else actor.receive(mail, now)
+}
 
 export class ActorRunner<Mail extends AnyMail> {
   readonly #schedule: Schedule
@@ -71,7 +79,7 @@ export class ActorRunner<Mail extends AnyMail> {
       else if (this.#socket.length < SOCKET_BUFFER_DATAGRAMS) this.#socket.push(mail)
       this.#awaitCpu(this.cpu)
     } else if (this.#isFrozen || this.#isBusy) this.#waiting.push(mail)
-    else this.#turn(() => actor.receive(mail, this.#schedule.now))
+    else this.#turn(() => deliver(actor, mail, this.#schedule.now))
   }
 
   /** The weight of the mail that the actor has not received yet. */
@@ -110,7 +118,7 @@ export class ActorRunner<Mail extends AnyMail> {
     if (!this.#isFrozen && !this.#isBusy && waiting.length > 0) {
       this.#waiting = []
       this.#turn(() => {
-        for (const mail of waiting) actor?.receive(mail, this.#schedule.now)
+        if (actor !== undefined) for (const mail of waiting) deliver(actor, mail, this.#schedule.now)
       })
     }
     this.#plan()
@@ -126,7 +134,7 @@ export class ActorRunner<Mail extends AnyMail> {
       if (actor === undefined || this.#isFrozen) return []
       const { now } = this.#schedule
       const received = [...this.#waiting.splice(0), ...this.#socket.splice(0, DATAGRAMS_PER_TURN)]
-      for (const mail of received) actor.receive(mail, now)
+      for (const mail of received) deliver(actor, mail, now)
       if (actor.wakeAt <= now) actor.wake(now)
       this.afterTurn(now)
       if (this.#waiting.length + this.#socket.length > 0) this.#awaitCpu(cpu)

@@ -1,6 +1,7 @@
 /** The sockets of a simulated main thread, which carry links. */
 import type { LinkStreams, Listener } from '../../links/context.ts'
 import type { StreamEvents } from '../../mail/transport.ts'
+import { lend } from '../lent-bytes.ts'
 import {
   destroyStream,
   type Network,
@@ -63,7 +64,7 @@ export class SimulatedLinkStreams implements LinkStreams {
   #receiver(stream: number): StreamReceiver {
     return {
       isLongLived: true,
-      data: (bytes) => this.#run(() => this.#events.data(stream, bytes)),
+      data: (bytes) => this.#run(() => lend(bytes, (lent) => this.#events.data(stream, lent))),
       closed: (error) => this.#run(() => this.#events.closed(stream, error)),
     }
   }

@@ -8,6 +8,7 @@ import type { Reply } from '../../mail/actor.ts'
 import { type Command, isFor } from '../../mail/commands.ts'
 import type { DeliveryControl, ToRelay } from '../../mail/mail.ts'
 import type { Random } from '../../util/random.ts'
+import { lend } from '../lent-bytes.ts'
 import type { Schedule } from '../schedule.ts'
 import type { NodeFacade } from './application.ts'
 import type { SimulatedNode } from './node.ts'
@@ -66,7 +67,10 @@ export function facadeOf(
   const receive: ActorEvents['receive'] = (mail) => thread.run(() => events.receive(mail))
   return {
     deliver: receive,
-    link: receive,
+    link: (mail) =>
+      mail.type === 'link-data'
+        ? thread.run(() => lend(mail.bytes, (bytes) => events.receive({ ...mail, bytes })))
+        : receive(mail),
     query: receive,
     log: receive,
     stalled: (state, stalledFor) => receive({ type: 'main-thread', state, stalledFor }),

@@ -1,5 +1,5 @@
 /**
- * Finds a part of a buffer that an actor keeps or sends without a copy. The next packet or message overwrites
+ * Finds a part of a buffer that is kept or sent without a copy. The next packet or message overwrites
  * such a view, or it holds on to all of the buffer. Like `leftovers.ts`, it needs the test build to see private fields.
  */
 import assert from 'node:assert/strict'
@@ -23,6 +23,15 @@ const HOLDERS_OF_VIEWS: Record<string, string[]> = {
     'query-responses.bytes',
     'send.bytes',
   ],
+  'The frame of a call in flight, which may be a part of the pool of small buffers': [
+    'Call.frame',
+    'Job.frame',
+    'Outgoing.frame',
+    'Request.call',
+    'Request.frame',
+    'Request.headers',
+  ],
+  'The simulator around a facade': ['SimulatedActors', 'SimulatedLinkStreams', 'SimulatedMainThread'],
   'The parts of a buffer that is kept as a whole': [
     'CrashMemory',
     'Delivery.#events',
@@ -49,19 +58,23 @@ function contentsOf(object: object, holder: string, type = object.constructor?.n
   return fieldsOf(object).map(([field, item]) => [isContainer ? holder : `${type}.${field}`, item])
 }
 
-/** `name` is that of an actor, or the type of a mail. */
-export function assertNoViews(root: object, name: string): void {
+/** `name` is that of an actor or a class, or the type of a mail. */
+export function holdersOfViews(root: object, name: string): string[] {
+  const holders = new Set<string>()
   const seen = new Set([root])
   const pending = contentsOf(root, name, name)
   for (const [holder, value] of pending) {
     if (typeof value !== 'object' || value === null || seen.has(value) || MAY_HOLD_VIEWS.has(holder)) continue
     seen.add(value)
     if (!ArrayBuffer.isView(value)) for (const entry of contentsOf(value, holder)) pending.push(entry)
-    else if (value.byteLength < value.buffer.byteLength && !arenaBlocks.has(value.buffer))
-      assert.fail(
-        `${holder} has a part of a buffer. Copy it, or list it in test/support/actors/kept-views.ts`,
-      )
+    else if (value.byteLength < value.buffer.byteLength && !arenaBlocks.has(value.buffer)) holders.add(holder)
   }
+  return [...holders]
+}
+
+export function assertNoViews(root: object, name: string): void {
+  for (const holder of holdersOfViews(root, name))
+    assert.fail(`${holder} has a part of a buffer. Copy it, or list it in test/support/actors/kept-views.ts`)
 }
 
 /** Returns the mail. */

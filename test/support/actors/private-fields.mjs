@@ -1,11 +1,10 @@
 /**
- * Lets `leftovers.ts` read the private fields of the actors, links and objects. The test build and the mutation runner add a
- * static method to each of their classes. This file is JavaScript because Node.js 20 loads it for the build.
+ * Lets `leftovers.ts` and `kept-views.ts` read private fields. The test build and the hook for planted bugs add a
+ * static method to each class of these directories. This file is JavaScript because Node.js 20 loads it for the build.
  */
 
-/** `Cluster` leads to its links. */
 const EXPOSED_SOURCES =
-  /(^|[\\/])src[\\/]((gossip|detector|dispatch|links|mail|objects|system|util)[\\/]|cluster[\\/]cluster\.ts$)/
+  /(^|[\\/])src[\\/](gossip|detector|dispatch|links|mail|cluster|objects|presence|socket-io|system|util)[\\/]/
 /** These rely on the formatter: a class ends at the first brace in column 0, and its fields have two spaces. */
 const CLASS_WITHOUT_LAST_BRACE = /^(?:export )?(?:abstract )?class (?!.*\}$)[\s\S]*?^(?=\})/gm
 const PRIVATE_FIELD = /(?<=^ {2}(?:readonly )?)#\w+(?![\w(<])/gm
