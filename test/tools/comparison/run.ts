@@ -31,7 +31,8 @@ needs an idle Linux machine with the servers that .ci/run installs.
 With the fixed seed, the exit status is 1 if this build is worse, or if the machine was too busy to decide a row.
 
   --mechanisms      plays the incident of each mechanism with it and without it, and prints the table of
-                    docs/internals/mechanisms.md. It takes --list, --only, --seed, --histories and these:
+                    docs/internals/mechanisms.md. It takes --list, --only, --seed, --histories and,
+                    for the rows of membership and user events, these:
   --agents          makes every second member a simulated Serf agent
   --loss PERCENT    loses this share of the datagrams`)
 

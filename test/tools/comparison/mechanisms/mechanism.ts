@@ -1,12 +1,13 @@
 /** A row of the table of mechanisms. */
 import type { ClusterOptions } from '../../../../src/options/options.ts'
 import type { Incident } from '../../../support/simulated/incidents/incidents.ts'
+import type { ProgramName } from './programs/index.ts'
 import type { Edit } from './switches.ts'
 
 /** A longer time counts as this one. */
 export const LIMIT_MS = 120_000
 
-export interface Scene {
+export interface ClusterScene {
   readonly incident: Incident
   /** At the start. */
   readonly members: number
@@ -21,7 +22,10 @@ export interface Scene {
   readonly options?: ClusterOptions
 }
 
-/** `ms` and `count` are the incident's own figure. The others are totals of all members. Less is better. */
+/** A program sets up its own members, and has only its own figure. */
+export type Scene = ClusterScene | { readonly program: ProgramName }
+
+/** `ms` and `count` are the incident's own figure. The others are totals of all members. */
 export type Figures = Record<'ms' | 'count' | 'false reports' | 'datagrams' | 'connections' | 'kB', number>
 
 export interface Mechanism {

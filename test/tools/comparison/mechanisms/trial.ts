@@ -6,8 +6,9 @@ import { introducedWorld } from '../../../support/simulated/counted-cluster.ts'
 import { playIncident } from '../../../support/simulated/incidents/incidents.ts'
 import { PoolFleet } from '../../../support/simulated/incidents/pool-fleet.ts'
 import type { SimulatedNode } from '../../../support/simulated/simulator.ts'
-import { type Figures, LIMIT_MS, type Scene } from './mechanism.ts'
+import { type ClusterScene, type Figures, LIMIT_MS, type Scene } from './mechanism.ts'
 import { MECHANISMS } from './mechanisms.ts'
+import { PROGRAMS } from './programs/index.ts'
 
 /** Traffic and false reports are also counted for this long after the incident. */
 const AFTERMATH_MS = 5_000
@@ -49,8 +50,14 @@ function asAgent(actor: Actor<ToGossip>, { settings }: SimulatedNode): Actor<ToG
 
 /** `off` names the mechanism that is switched off. */
 export async function playTrial(scene: Scene, seed: number, off: string | undefined): Promise<Figures> {
-  const { members, options = {}, hasAgents, before, cores, loss = 0, incident } = scene
   switchedOff = off
+  if (!('program' in scene)) return playInCluster(scene, seed)
+  const figure = await PROGRAMS[scene.program](seed)
+  return { ms: figure, count: figure, 'false reports': NaN, datagrams: NaN, connections: NaN, kB: NaN }
+}
+
+async function playInCluster(scene: ClusterScene, seed: number): Promise<Figures> {
+  const { members, options = {}, hasAgents, before, cores, loss = 0, incident } = scene
   const optionsOf = (index: number): ClusterOptions => (hasAgents && index % 2 === 1 ? AGENT_OPTIONS : {})
   const fleet = new PoolFleet(seed, (keep) =>
     introducedWorld(members, { seed, options, keep, tamper: asAgent }, optionsOf),

@@ -1,0 +1,110 @@
+/** The mechanisms that protect an overloaded responder. */
+import type { Mechanism } from '../mechanism.ts'
+import { skip, swap } from '../switches.ts'
+
+export const OVERLOAD: readonly Mechanism[] = [
+  {
+    name: 'overload/turn-budget',
+    does: 'synchronous handlers get a share of each turn',
+    edits: [
+      skip('links/receiving/turn-budget.ts', 'hasTime(now: number): boolean {', 'this.pacing.admits(now)'),
+    ],
+    scene: { program: 'synchronous work' },
+    figure: 'count',
+    measures: 'responses a second at twice the capacity of a handler that computes for 4 ms',
+    seeds: 1,
+  },
+  {
+    name: 'overload/pacing',
+    does: 'asynchronous handlers that compute start at a limited pace',
+    edits: [skip('links/receiving/pacing.ts', 'admits(now: number): boolean {', 'true')],
+    scene: { program: 'work after an await' },
+    figure: 'count',
+    measures: 'the same, if it computes after an `await`',
+    seeds: 1,
+  },
+  {
+    name: 'overload/visible-work',
+    does: 'evenly spaced ends of calls start the pacing',
+    edits: [swap('links/receiving/pacing.ts', 'isVisible && calls >= MIN_CALLS', 'false')],
+    scene: { program: 'health checks' },
+    figure: 'ms',
+    measures: 'slowest health check during that overload',
+    seeds: 1,
+  },
+  {
+    name: 'overload/suspicion',
+    does: 'late responses after a long turn start the pacing',
+    edits: [
+      swap('links/receiving/pacing.ts', 'isLate || failsTrial || (isBlocked && turnMs < suddenMs)', 'false'),
+    ],
+    scene: { program: 'work between two awaits' },
+    figure: 'count',
+    measures: 'responses a second, if that handler computes between two `await`s',
+    seeds: 1,
+  },
+  {
+    name: 'overload/trial',
+    does: 'one sudden long turn only begins a trial',
+    edits: [
+      swap('links/receiving/pacing.ts', "'trial'", "'suspicion'", ', now)'),
+      swap(
+        'links/receiving/pacing.ts',
+        '{ at: now, minTurnMs: Math.max(TRIAL.minTurnMs, suddenMs) }',
+        'undefined',
+      ),
+    ],
+    scene: { program: 'a pause' },
+    figure: 'count',
+    measures: 'failed requests of 2,000 that only wait, around a pause of 1.6 s',
+    seeds: 1,
+  },
+  {
+    name: 'overload/shedding',
+    does: 'a request that would be answered too late is refused',
+    edits: [
+      skip('links/shedding.ts', 'waiting: number, delayMs = 0): boolean {', 'true'),
+      skip('links/shedding.ts', 'now: number, delayMs = 0): boolean {', 'false'),
+    ],
+    scene: { program: 'a pool' },
+    figure: 'count',
+    measures: 'responses a second at twice the capacity of a pool with 10 calls of 100 ms',
+    seeds: 1,
+  },
+  {
+    name: 'overload/late-requests',
+    does: 'a sender drops the requests that have waited long in its queue',
+    edits: [skip('links/sending/late-requests.ts', 'Waiting, now: number): boolean {', 'false')],
+    scene: { program: 'a slow network' },
+    figure: 'count',
+    measures: 'responses a second at twice the capacity of the network',
+    seeds: 1,
+  },
+  {
+    name: 'overload/caller-limits',
+    does: 'the running calls of a caller are limited',
+    edits: [swap('links/receiving/inbox.ts', 'runningHandlers >= MAX_RUNNING_HANDLERS', 'false')],
+    scene: { program: 'hung handlers' },
+    figure: 'count',
+    measures: 'handlers that hang after 3,000 requests',
+    seeds: 1,
+  },
+  {
+    name: 'overload/unsent-responses',
+    does: 'no request starts while many responses wait to be sent',
+    edits: [skip('links/receiving/responses.ts', 'isAtUnsentLimit(topic: string): boolean {', 'false')],
+    scene: { program: 'large responses' },
+    figure: 'count',
+    measures: 'dropped responses of 1,000 with 64 KiB each, with a budget of 32 MiB',
+    seeds: 1,
+  },
+  {
+    name: 'overload/expected-size',
+    does: 'a gate predicts the responses of running handlers',
+    edits: [swap('links/receiving/gates.ts', 'load.expectedBytes > this.#maxExpectedBytes', 'false')],
+    scene: { program: 'large responses after an await' },
+    figure: 'count',
+    measures: 'the same with an asynchronous handler',
+    seeds: 1,
+  },
+]
