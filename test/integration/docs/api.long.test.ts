@@ -19,30 +19,48 @@ test('has pages that match the doc comments', () => {
   )
 })
 
-test('has an entry for each method and getter of a cluster, and links to it from the overview', () => {
+test('has an entry for each method and getter of a cluster', () => {
   const prototypes = [Cluster.prototype, Object.getPrototypeOf(Cluster.prototype)]
   const names = prototypes
     .flatMap((one) => Object.getOwnPropertyNames(one))
     .filter((name) => name !== 'constructor')
-  const overview = textOf('docs/reference/cluster.md')
   const hasEntry = (name: string) => new RegExp(`^### cluster\\.${name}(\\(\\))?$`, 'm').test(clusterPage)
-  const isLinked = (name: string) => overview.includes(`(../api/cluster.md#cluster${name.toLowerCase()})`)
   assert.ok(names.length > 30, 'the class is read')
   assert.deepEqual(
-    names.filter((name) => !hasEntry(name) || !isLinked(name)),
+    names.filter((name) => !hasEntry(name)),
     [],
   )
 })
 
 test('has an example for each everyday call', () => {
-  const [, table] = textOf('docs/reference/cluster.md').split(/^\| To \|.*$|^\| To learn/m)
-  const calls = [...table.matchAll(/^\| [^|]+ \|([^|]+)\|/gm)].flatMap(([, cell]) =>
-    [...cell.matchAll(/`([\w.]+)\(/g)].map(([, name]) => name),
-  )
+  const calls = [
+    ...[
+      'Cluster.create',
+      'waitForJoin',
+      'setReady',
+      'warmUp',
+      'members',
+      'owner',
+      'pick',
+      'probe',
+      'metrics',
+    ],
+    ...[
+      'objects',
+      'get',
+      'watch',
+      'subscribe',
+      'request',
+      'requestOwner',
+      'requestAny',
+      'publish',
+      'userEvent',
+    ],
+    ...['handleSignals', 'drain', 'shutdown'],
+  ]
   const entries = (clusterPage + textOf('docs/api/objects.md')).split(/^#+ /m)
   const entryOf = (call: string) =>
     entries.find((entry) => entry.replace(/^(cluster|Objects)\./, '').startsWith(`${call}()`))
-  assert.ok(calls.length > 12, 'the table is read')
   assert.deepEqual(
     calls.filter((call) => !entryOf(call)?.includes('```ts fragment')),
     [],

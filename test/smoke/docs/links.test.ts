@@ -58,13 +58,12 @@ test('leads from no page of the package to a file that the package lacks', () =>
   assert.deepEqual(dead, [])
 })
 
-test("links every page from the index, the table of entry points, or the contributors' first page", () => {
+test("links every page from the index or from the contributors' first page", () => {
   const indexes = ['docs/README.md', 'docs/CONTRIBUTING.md']
   const pathsIn = (page: string) => linksOf(page).map(({ path }) => path)
   const linked = [
     ...indexes,
     ...pathsIn('docs/README.md'),
-    ...pathsIn('docs/reference/cluster.md').filter((path) => path.startsWith('docs/api/')),
     ...pathsIn('docs/CONTRIBUTING.md').filter((path) => !isShipped(path)),
   ]
   assert.deepEqual(

@@ -339,7 +339,7 @@ function pageText(page: string, title: string): string {
   const contents = page === 'errors' ? errorTable() : contentsOf(nodes)
   return textOf([
     `# ${title}`,
-    'Part of the [API reference](../reference/cluster.md).',
+    'Part of the [API reference](../README.md#api), whose calls follow common [conventions](../reference/conventions.md).',
     INTRODUCTIONS[page] ?? '',
     ...(page === 'types'
       ? bySubject(nodes)

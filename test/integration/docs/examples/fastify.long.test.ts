@@ -1,4 +1,4 @@
-/** The service of the guide "Going to production". */
+/** The service with Fastify of the guide "Deployment". */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -23,7 +23,7 @@ function previousPrograms(): { code: string; lastCode: string } {
   const folder = releasedFolder()
   const read = (path: string) => readFileSync(join(folder, path), 'utf8')
   const { exports } = JSON.parse(read('package.json'))
-  const [text] = /^\/\/ fastify\.mjs$.*?(?=^```)/ms.exec(read('docs/guide/production.md')) ?? assert.fail()
+  const text = read('docs/examples/fastify.mjs')
   const lastCode = text.replace(/from 'folkmoot(.*)'/g, (_, entry) => {
     const [file] = /[^"]*(?<!\.d)\.js(?=")/.exec(JSON.stringify(exports[`.${entry}`])) ?? assert.fail(entry)
     return `from '${pathToFileURL(join(folder, file))}'`

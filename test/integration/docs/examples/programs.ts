@@ -79,7 +79,7 @@ export function startServer(t: TestContext, env: Record<string, string>, namespa
   return start(t, textOf('docs/examples/server.mjs'), { env: { ...common, ...env }, namespace })
 }
 
-/** Instances of the service in "Going to production", with a new database. */
+/** Instances of the service with Fastify, with a new database. */
 export async function startProduction(
   t: TestContext,
   count: number,
