@@ -37,12 +37,32 @@ function usesOf(call: ts.CallExpression, ...patterns: string[]): number {
   return patterns.reduce((sum, pattern) => sum + text.split(pattern.replace('$', name)).length - 1, 0)
 }
 
+/** Whether an `await` that rejects would skip the statement that clears the timer. */
+function isSkippedByError(call: ts.CallExpression): boolean {
+  const name = nameOf(call)
+  if (name === undefined) return false
+  let isSkipped = false
+  const visit = (node: ts.Node): void => {
+    if (ts.isBlock(node)) {
+      const texts = node.statements
+        .filter(({ pos }) => pos > call.end)
+        .map((statement) => statement.getText())
+      const clearing = texts.indexOf(`clearTimeout(${name})`)
+      isSkipped ||= clearing > 0 && texts.slice(0, clearing).some((text) => /\bawait\b/.test(text))
+    }
+    ts.forEachChild(node, visit)
+  }
+  visit(scopeOf(call, name))
+  return isSkipped
+}
+
 function holdingTimerOf(call: ts.CallExpression): HoldingTimer | undefined {
   const callee = call.expression.getText()
   const args = call.arguments.map((argument) => argument.getText()).join()
   if (STARTS_TIMER.test(callee)) {
     const isChained = ts.isPropertyAccessExpression(call.parent) && call.parent.name.text === 'unref'
     if (isChained || usesOf(call, '$.unref()') > 0) return undefined
+    if (isSkippedByError(call)) return { cancellations: 0 }
     return { cancellations: usesOf(call, 'clearTimeout($)', 'clearInterval($)') }
   }
   if (STARTS_CANCELLABLE.test(callee)) return { cancellations: usesOf(call, '$()', '$?.()', '($)') }

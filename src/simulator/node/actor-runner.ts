@@ -5,7 +5,7 @@
  */
 import type { Actor, Lane, Mailbox } from '../../mail/actor.ts'
 import type { SeededRandom } from '../../util/random.ts'
-import { lend } from '../lent-bytes.ts'
+import { lend, overwrite } from '../lent-bytes.ts'
 import type { Schedule } from '../schedule.ts'
 import type { PricedMail, SharedCpu } from '../shared-cpu.ts'
 
@@ -26,9 +26,11 @@ export type Handling = 'clone' | 'pass' | 'share'
 
 /** A datagram is only lent. So are the messages that the detector hands off, whose buffer holds many. */
 function deliver<Mail extends AnyMail>(actor: Actor<Mail>, mail: Mail, now: number): void {
-  const isLent = mail.type === 'packet' || mail.type === 'messages'
-  if (isLent && mail.bytes !== undefined) lend(mail.bytes, (bytes) => actor.receive({ ...mail, bytes }, now))
-  else actor.receive(mail, now)
+  const { type, bytes } = mail
+  if (type === 'packet' && bytes !== undefined)
+    return lend(bytes, (lent) => actor.receive({ ...mail, bytes: lent }, now))
+  actor.receive(mail, now)
+  if (type === 'messages' && bytes !== undefined) overwrite(bytes)
 }
 
 export class ActorRunner<Mail extends AnyMail> {

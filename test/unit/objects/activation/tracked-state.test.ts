@@ -74,3 +74,18 @@ test('shares no bytes with the object: neither those of the storage, nor those t
   await Promise.all([first, object.write()])
   assert.deepEqual(object.stored.state, Uint8Array.of(3, 3))
 })
+
+test('stores each change in place of a Buffer that keep returns, whose slice() is no copy', async () => {
+  const object = new LoneObject<Uint8Array>({
+    open: () => Buffer.of(1),
+    keep: (bytes) => bytes,
+    storage: STORAGE,
+  })
+  await object.open()
+  for (const byte of [2, 3]) {
+    const call = object.call((bytes) => void bytes.fill(byte))
+    assert.equal(await isPending(call), true)
+    await Promise.all([call, object.write()])
+    assert.deepEqual(object.stored?.state, Uint8Array.of(byte))
+  }
+})
