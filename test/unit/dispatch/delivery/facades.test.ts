@@ -15,6 +15,7 @@ import { SummedEvents } from '../../../../src/mail/event-summary.ts'
 import type { EventDelivery, MirrorUpdate } from '../../../../src/mail/mail.ts'
 import { ByteBuffer } from '../../../../src/util/byte-buffer.ts'
 import { ReceivedEvents } from '../../../../workers/share/received-events.ts'
+import { assertNoViews } from '../../../support/actors/kept-views.ts'
 import { type Sender, userEvent } from '../../../support/actors/user-event.ts'
 import { utf8 } from '../../../support/text.ts'
 
@@ -67,6 +68,7 @@ class Shared {
     this.view.apply(bytes)
     this.#through += 1
     this.facades.add(bytes, this.#through)
+    if (this.#through <= 8) assertNoViews(this.facades, 'Facades')
   }
 
   /** The events that a facade has got, as kind and name, or kind and Lamport time. */
