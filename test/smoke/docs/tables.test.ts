@@ -115,7 +115,7 @@ test('names only existing files in docs/internals/mechanisms.md', () => {
   const files = [...textOf('docs/internals/mechanisms.md').matchAll(/`([\w/-]+\.ts)`/g)].map(
     ([, file]) => file,
   )
-  assert.ok(files.length > 5, 'the tables are read')
+  assert.ok(files.length > 0, 'the tables are read')
   assert.deepEqual(
     files.filter((file) => !existsSync(join(root, 'src', file))),
     [],

@@ -36,6 +36,7 @@ const HOLDERS_OF_VIEWS: Record<string, string[]> = {
     'CrashMemory',
     'Delivery.#events',
     'Piggyback.#broadcasts',
+    'SnapshotGate.#held',
   ],
 }
 const MAY_HOLD_VIEWS: ReadonlySet<string> = new Set(Object.values(HOLDERS_OF_VIEWS).flat())
