@@ -13,17 +13,11 @@ import { SharedMessage } from '../../src/links/receiving/shared-message.ts'
 import { EventPositionTracker } from '../../src/mail/event-position.ts'
 import { writeUserEvent } from '../../src/mail/event-records.ts'
 import { ownCopy, withMethods } from '../../src/mail/payload.ts'
+import { lend } from '../../src/simulator/lent-bytes.ts'
 import { ByteBuffer } from '../../src/util/byte-buffer.ts'
 import { readOffer, writeOffer } from '../../src/wire/messages/link-opener.ts'
 import { userEvent } from '../support/actors/user-event.ts'
 import { textOf, utf8 } from '../support/text.ts'
-
-/** Its `slice()` is no copy. */
-function lend(bytes: Uint8Array, use: (lent: Buffer) => void): void {
-  const lent = Buffer.from(bytes)
-  use(lent)
-  lent.fill(0xdd)
-}
 
 test('the bytes of a link that arrive before the member is created', () => {
   const delivered: string[] = []
@@ -45,7 +39,7 @@ test('a frame that is cut at any byte, and a lent payload that is kept', () => {
     }
     const reader = new FrameReader(Object(sink), new MemoryBudget())
     for (const chunk of [encoded.subarray(0, cut), encoded.subarray(cut)])
-      lend(chunk, (lent) => reader.read(lent))
+      lend(new Uint8Array(chunk), (lent) => reader.read(lent))
     assert.deepEqual(
       frames.map((frame) => [frame.topic, ...frame.payload]),
       [['topic', ...payload]],

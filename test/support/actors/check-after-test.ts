@@ -1,4 +1,7 @@
-/** Runs the checks of `kept-views.ts` and `leftovers.ts` on the actor of a fixture, when the test that created it has ended. */
+/**
+ * Runs the checks of `kept-views.ts` and `leftovers.ts` on the actor of a fixture, when the test that created it
+ * has ended. The first one also runs after its first turns.
+ */
 import assert from 'node:assert/strict'
 import { after } from 'node:test'
 import type { Actor } from '../../../src/mail/actor.ts'

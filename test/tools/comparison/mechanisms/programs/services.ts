@@ -6,15 +6,13 @@ import {
   type SimulationOptions,
   simulate,
 } from '../../../../../src/simulator/process/index.ts'
+import { sleep, times } from '../../../../simulator/links/job-scene.ts'
+import { MiB } from '../../../../unit/links/scene.ts'
 
-const MiB = 2 ** 20
 const SERIAL = { concurrency: 1 }
 const PATIENT_STREAM = { stream: true, timeout: 600_000 } as const
 
 const ignore = () => undefined
-const sleep = (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms))
-const times = <Item>(count: number, make: (index: number) => Item): Item[] =>
-  Array.from({ length: count }, (_, index) => make(index))
 
 function onMembers(
   { options, ...rest }: SimulationOptions,
