@@ -1,4 +1,4 @@
-/** A complete service with Fastify and PostgreSQL. See the guide "Going to production". */
+/** A complete service with Fastify and PostgreSQL. See the guide "Deployment". */
 import Fastify from 'fastify'
 import { Cluster, handleSignals, RequestFailed } from 'folkmoot'
 import { health } from 'folkmoot/dashboard'
