@@ -1,8 +1,9 @@
 /**
  * Pings that gossip requests during a join. Gossip receives a mail for each ack. It retries by
- * itself, so these pings have no timeout.
+ * itself, so these pings have no timeout. It also hears of the pings that show that a peer lists this node.
  */
 import type { ToDetector } from '../mail/mail.ts'
+import type { Ping } from '../wire/messages/pings.ts'
 import type { DetectorContext } from './context.ts'
 
 /** Beyond this, the oldest is evicted. */
@@ -16,6 +17,8 @@ export class GossipPings {
    * this node.
    */
   #isPingAwaited = false
+  /** Whether the first packet came while this node listed nobody. Gossip can add peers before the first ping. */
+  #wasAlone: boolean | undefined
 
   constructor(context: DetectorContext) {
     this.#context = context
@@ -37,14 +40,19 @@ export class GossipPings {
     if (this.#pending.size > MAX_PENDING_PINGS) this.#forgetOldest()
   }
 
-  /**
-   * A peer has pinged this node with this name, which may be empty. Gossip is notified once after
-   * each of its own pings.
-   */
-  onPinged(name: Uint8Array): void {
-    if (!this.#isPingAwaited || name.length === 0) return
+  onPacket(): void {
+    this.#wasAlone ??= this.#context.probeList.peers === 0
+  }
+
+  /** A peer has pinged this node from this address. A ping without a name says nothing about its list. */
+  onPinged({ node, sourceNode }: Ping, ip: string, port: number): void {
+    if (node.length === 0) return
+    const { environment } = this.#context
+    if (this.#isPingAwaited) environment.gossip.send({ type: 'pinged' })
+    else if (this.#wasAlone && sourceNode.length > 0)
+      environment.gossip.send({ type: 'pinged-alone', name: new Uint8Array(sourceNode), ip, port })
     this.#isPingAwaited = false
-    this.#context.environment.gossip.send({ type: 'pinged' })
+    this.#wasAlone = false
   }
 
   #forgetOldest(): void {

@@ -15,11 +15,16 @@ function ackedIds(lone: LoneDetector): number[] {
   return lone.toGossip.flatMap((mail) => (mail.type === 'ping-acked' ? [mail.pingId] : []))
 }
 
-/** Whether gossip is notified of a peer's ping with this name. */
+/** The mail to gossip that a peer's ping with this name causes. */
+function mailAfterPing(lone: LoneDetector, name: string, sender = '') {
+  const source = { sourceAddress: null, sourcePort: 0, sourceNode: utf8(sender) }
+  lone.toGossip.length = 0
+  lone.receive(writePing({ seqNo: 1, node: utf8(name), ...source }), '10.0.0.7')
+  return lone.toGossip.splice(0)
+}
+
 function isNotified(lone: LoneDetector, name: string): boolean {
-  const source = { sourceAddress: null, sourcePort: 0, sourceNode: utf8('') }
-  lone.receive(writePing({ seqNo: 1, node: utf8(name), ...source }))
-  return lone.toGossip.splice(0).some(({ type }) => type === 'pinged')
+  return mailAfterPing(lone, name).some(({ type }) => type === 'pinged')
 }
 
 test('reports an ack once, however late it is', () => {
@@ -46,4 +51,27 @@ test('reports a ping by name once after each of its own pings', () => {
     assert.equal(isNotified(lone, 'self'), true)
     assert.equal(isNotified(lone, 'self'), false)
   }
+})
+
+test('reports the sender of the first ping by name while it lists nobody', () => {
+  const lone = new LoneDetector()
+  assert.deepEqual(mailAfterPing(lone, '', 'agent'), [])
+  assert.deepEqual(mailAfterPing(lone, 'self', 'agent'), [
+    { type: 'pinged-alone', name: utf8('agent'), ip: '10.0.0.7', port: 7946 },
+  ])
+  assert.deepEqual(mailAfterPing(lone, 'self', 'agent'), [])
+})
+
+test('reports no sender without a name, and none if it had a peer before any packet', () => {
+  assert.deepEqual(mailAfterPing(new LoneDetector(), 'self'), [])
+  const lone = new LoneDetector()
+  lone.peers(1)
+  assert.deepEqual(mailAfterPing(lone, 'self', 'agent'), [])
+})
+
+test('reports the sender also if an earlier packet has added a peer', () => {
+  const lone = new LoneDetector()
+  lone.receive(writeAck(1, null))
+  lone.peers(1)
+  assert.equal(mailAfterPing(lone, 'self', 'agent').at(0)?.type, 'pinged-alone')
 })

@@ -148,3 +148,13 @@ test('dials the origin of a query once in a probe interval, until it has a state
   receive('agent', 4)
   assert.equal(lone.dialled.length, 0)
 })
+
+test('dials a member that has pinged it alone, unless it has a state', () => {
+  for (const hasState of [false, true]) {
+    const { lone, merge } = scene()
+    if (hasState) merge(9, WITH_SELF)
+    lone.dialled.length = 0
+    lone.gossip.receive({ type: 'pinged-alone', name: utf8('agent'), ip: '10.0.0.9', port: 7946 }, lone.now)
+    assert.equal(lone.dialled.length, hasState ? 0 : 1)
+  }
+})
