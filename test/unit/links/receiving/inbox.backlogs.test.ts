@@ -43,6 +43,15 @@ test('throttles a backlog, grants what leaves it, and resumes at its end', async
   assert.equal(a.links.isActive, false)
 })
 
+test('counts a topic as behind while its messages wait for the bytes of running handlers', async () => {
+  const { a, link, hold } = await accepted(SMALL)
+  const { finish } = hold('t')
+  await link.send(...numbers(3).map(() => sized('message t', 6_000)))
+  assert.deepEqual(a.links.receiver.inbox.behindTopics, ['t'])
+  await finish()
+  assert.deepEqual(a.links.receiver.inbox.behindTopics, [])
+})
+
 test('stops repeating its grant, and warns, after 30 s without progress', async () => {
   const { a, link, run, timeUntil, dial, hold } = await accepted()
   const { finish } = hold('t', { concurrency: 1 })
