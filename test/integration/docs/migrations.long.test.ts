@@ -88,6 +88,8 @@ for (const isStored of [false, true])
     test('fails only the converted keys after a plain rollback, until the migration is back', async (t) => {
       const { callKeys, deploy } = await startService(t, 'purses', IN_EUROS, isStored, addEuros)
       await deploy(IN_CENTS)
+      // A stored key is converted only by a call, and the draining instance may have taken its last one.
+      await callKeys(KEYS)
       await deploy(IN_EUROS, [])
       for (const key of KEYS) await assert.rejects(callKeys([key]), isNewer)
       await callKeys([DORMANT])
