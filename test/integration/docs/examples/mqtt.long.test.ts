@@ -14,7 +14,10 @@ type Client = Awaited<ReturnType<typeof connectTo>>
 
 /** A client that subscribes to all readings, and never reconnects. */
 async function connectTo(t: TestContext, { url }: Instance) {
-  const mqtt = await connectAsync(url.replace('http', 'mqtt'), { reconnectPeriod: 0, keepalive: 0 })
+  // By default, the promise never settles if the broker disconnects its clients before it has responded.
+  const allowsRetries = false
+  const options = { reconnectPeriod: 0, keepalive: 0 }
+  const mqtt = await connectAsync(url.replace('http', 'mqtt'), options, allowsRetries)
   t.after(() => void mqtt.end(true))
   const received = new Set<string>()
   mqtt.on('message', (_, payload) => received.add(payload.toString()))
