@@ -110,7 +110,7 @@ export const SUITES: readonly Scenario[] = [
   ),
   suite(
     'matrices',
-    120,
+    240,
     'The full matrices',
     'Every test file with all its variants, sizes and durations. It needs the programs that `.ci/run` installs.',
     playMatrices,
