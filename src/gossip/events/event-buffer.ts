@@ -71,9 +71,10 @@ export class SeenEvents {
     clock: number,
     event: SeenEvent,
     by: 'content' | 'number' = 'content',
+    minTime = this.minTime,
   ): SeenStatus {
     const { length } = this
-    if (by === 'content' && lamportTime < this.minTime) return 'old'
+    if (by === 'content' && lamportTime < minTime) return 'old'
     if (lamportTime < this.#droppedBefore) return 'old'
     if (clock > length && lamportTime < clock - length) return 'old'
     const slot = this.#slots[lamportTime % length]

@@ -126,7 +126,7 @@ export class EventMember extends LoneGossip {
   merge(state: Partial<PeerEvents>): void {
     this.listPeers()
     this.gossip.events.merge({
-      ...{ origin: 'push', oldEvents: 'unasked', eventTime: 1 },
+      ...{ origin: 'push', oldEvents: 'unasked', isListed: false, eventTime: 1 },
       ...{ from: utf8('b'), sequences: [], events: [], ...state },
     })
     this.receive()

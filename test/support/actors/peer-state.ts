@@ -11,6 +11,8 @@ export interface Entry {
   state?: number
   incarnation?: number
   versions?: Uint8Array
+  address?: Uint8Array
+  meta?: Uint8Array
 }
 
 export interface State {
@@ -31,16 +33,15 @@ export function pushPull({
   slots = [],
 }: State): Uint8Array {
   const nodes = new Writer()
-  for (const { name, state = STATE.alive, incarnation = 1, versions = VERSIONS } of entries) {
-    const address = Uint8Array.of(127, 0, 1, name.charCodeAt(0))
+  for (const { name, state = STATE.alive, incarnation = 1, versions = VERSIONS, address, meta } of entries) {
     writePushPullNode(nodes, {
       name: utf8(name),
       state,
       incarnation,
       versions,
-      address,
+      address: address ?? Uint8Array.of(127, 0, 1, name.charCodeAt(0)),
       port: 7946,
-      meta: null,
+      meta: meta ?? null,
     })
   }
   const tail = new Writer()

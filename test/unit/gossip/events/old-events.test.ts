@@ -1,7 +1,10 @@
 /** The Lamport time before which events without a sequence number are ignored. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { LoneGossip } from '../../../support/actors/gossip-alone.ts'
+import { STATE } from '../../../../src/wire/message-types.ts'
+import { EventMember, inState, numbered } from '../../../support/actors/event-member.ts'
+import { LoneGossip, userEvent } from '../../../support/actors/gossip-alone.ts'
+import { ask, pushPull } from '../../../support/actors/peer-state.ts'
 
 /** An event clock that no member accepts. */
 const INVALID = Number.POSITIVE_INFINITY
@@ -52,4 +55,36 @@ test('holds nothing back in a member that continues after a crash', () => {
   old.begin(0, { first: 1, next: 1, sequences: [] })
   old.onState('unasked', 10)
   assert.equal(now().minTime, 0)
+})
+
+const SELF = { name: 'self', address: Uint8Array.of(127, 0, 0, 1), meta: Uint8Array.of(0xff, 0x80) }
+
+for (const [listing, own, expected] of [
+  ['as alive', [SELF], ['overtaken']],
+  ['as alive with other tags', [{ ...SELF, meta: Uint8Array.of(1) }], ['overtaken']],
+  ['as suspect', [{ ...SELF, state: STATE.suspect }], ['overtaken']],
+  ['as dead', [{ ...SELF, state: STATE.dead }], []],
+  ['at another address', [{ name: 'self' }], []],
+  ['not at all', [], []],
+] as const) {
+  test(`judges gossip that the first state has overtaken, if that lists this member ${listing}`, () => {
+    const member = new EventMember({ hasJoined: false })
+    ask(member, pushPull({ entries: [{ name: 'agent' }, ...own], times: [1, 10, 1] }))
+    member.receive(userEvent('overtaken', 9), userEvent('overtaken', 9))
+    assert.deepEqual(member.heard(), expected)
+  })
+}
+
+test('replays no state to a member that was listed, and ignores old gossip once a join asks for that', () => {
+  const member = new EventMember({ hasJoined: false })
+  const state = {
+    isListed: true,
+    eventTime: 10,
+    events: [userEvent('old', 7), numbered('a', 8)].map(inState),
+  }
+  member.merge(state)
+  member.merge(state)
+  member.merge({ ...state, oldEvents: 'ignore' })
+  member.receive(userEvent('late', 9))
+  assert.deepEqual(member.heard(), [])
 })
