@@ -19,12 +19,11 @@ import type { TimerLag } from '../../util/timer-lag.ts'
 import type { PushPull } from '../push-pull/push-pull.ts'
 import type { Exchange, OldEvents, Reason } from '../streams/exchange.ts'
 import type { MemberTable } from '../table/member-table.ts'
-import { ABSENT, type PeerEntry } from '../table/own-entry.ts'
+import { ABSENT, isListed, type PeerEntry } from '../table/own-entry.ts'
 import type { RequiredMember } from './confirmed-by.ts'
 import type { JoinPings } from './join-pings.ts'
 import {
   isConfirmed,
-  isListed,
   isNameTaken,
   type JoinEvidence,
   type JoinResult,

@@ -6,7 +6,7 @@ import type { ResolvedAddress } from '../../mail/mail.ts'
 import type { Settings } from '../../options/options.ts'
 import { decodeText } from '../../util/bytes.ts'
 import { formatAddress } from '../../wire/address.ts'
-import type { PeerEntry } from '../table/own-entry.ts'
+import { isListed, type PeerEntry } from '../table/own-entry.ts'
 
 export type JoinResult =
   | { kind: 'confirmed' }
@@ -42,10 +42,6 @@ export interface JoinEvidence {
   hasEcho: boolean
   /** A push/pull that another member started lists this member. */
   isListed: boolean
-}
-
-export function isListed({ state }: PeerEntry): boolean {
-  return state === 'current' || state === 'older'
 }
 
 /** In the state from the join itself, an older entry belongs to an earlier process. */

@@ -32,6 +32,10 @@ export interface PeerEntry {
 
 export const ABSENT: PeerEntry = { state: 'absent', address: '' }
 
+export function isListed({ state }: PeerEntry): boolean {
+  return state === 'current' || state === 'older'
+}
+
 /** Whether a claim is about this node. */
 export function isAboutSelf({ members, self }: Context, { bytes, nodeStart, nodeEnd }: Claim): boolean {
   return self.row >= 0 && members.hasName(self.row, bytes, nodeStart, nodeEnd)
