@@ -18,6 +18,7 @@
  */
 
 import type { SnapshotMember } from '../../mail/commands.ts'
+import { STATUS } from '../../mail/event-records.ts'
 import type { AddressChange } from '../../mail/mail.ts'
 import { isAddressFixed } from '../../options/addresses.ts'
 import { toLatin } from '../../util/bytes.ts'
@@ -113,6 +114,8 @@ export class AdvertisedAddress {
   onFound(ip: string): void {
     const { settings, members, clock, self } = this.#context
     this.#isLookingUp = false
+    // Loopback stands in while the network is down. When it returns, peers would list this node there.
+    if (isLoopback(ip) && !isLoopback(self.ip) && this.#knowsOtherHost()) return
     const isNamed = settings.advertiseIp !== '' && settings.advertiseIp !== 'auto'
     if (isNamed && members.aliveCount <= 1) this.#knownUntil = clock.now
     this.change({ ip, goneFor: undefined, boundIps: self.identity.boundIps ?? [] })
@@ -209,6 +212,17 @@ export class AdvertisedAddress {
   #noteKnown(): void {
     const { members, clock } = this.#context
     if (members.aliveCount > 1) this.#knownUntil = clock.now + this.#forgottenAfter
+  }
+
+  /** Whether a member of another host is listed, which may be running even if it has failed. */
+  #knowsOtherHost(): boolean {
+    const { members, self } = this.#context
+    for (let row = 0; row < members.rowCount; row++) {
+      if (!members.isUsed(row) || members.status[row] === STATUS.left) continue
+      const ip = formatIp(members.address(row))
+      if (ip !== self.ip && !isLoopback(ip)) return true
+    }
+    return false
   }
 
   /** The longest time for which peers remember a member that they cannot reach. */

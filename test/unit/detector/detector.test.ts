@@ -69,6 +69,17 @@ test('sends broadcasts with pings and acks', () => {
   assert.deepEqual(rides, [3, 3, 1], 'the ack, and its broadcasts')
 })
 
+test('drops the copies of broadcasts when its address changes', () => {
+  const lone = new LoneDetector()
+  lone.piggyback([aliveMessage(7, 7946)])
+  lone.mail({ type: 'self', self: { name: 'self', ip: '10.0.0.98', port: 7946, bindPort: 7946 } })
+  lone.receive(writePing({ seqNo: 1, node: utf8(''), ...NO_SOURCE }))
+  assert.deepEqual(
+    lone.sent().map(({ type }) => type),
+    [MESSAGE.ack],
+  )
+})
+
 test('forgets its pings after the process was stopped', () => {
   const lone = new LoneDetector()
   lone.peers(2)

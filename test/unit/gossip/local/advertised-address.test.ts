@@ -174,6 +174,59 @@ test('tries seeds and failed members at once when an alone node has a network ag
   }
 })
 
+for (const { what, peerAt, status, found, expected } of [
+  {
+    what: 'a member of another host has failed',
+    peerAt: 2,
+    status: 'failed',
+    found: '127.0.0.1',
+    expected: '10.0.0.1',
+  },
+  {
+    what: 'a member of another host has left',
+    peerAt: 2,
+    status: 'left',
+    found: '127.0.0.1',
+    expected: '127.0.0.1',
+  },
+  {
+    what: 'a member of this host has failed',
+    peerAt: 1,
+    status: 'failed',
+    found: '127.0.0.1',
+    expected: '127.0.0.1',
+  },
+  {
+    what: 'a member of another host has failed',
+    peerAt: 2,
+    status: 'failed',
+    found: '10.0.0.7',
+    expected: '10.0.0.7',
+  },
+]) {
+  test(`advertises ${expected} after finding ${found}, if ${what}`, () => {
+    const lone = new LoneGossip({ bind: '0.0.0.0:7946' })
+    lone.gossip.receive({ type: 'advertised', ip: '10.0.0.1' }, lone.now)
+    lone.receive(alive({ incarnation: 1, ...PEER, address: [10, 0, 0, peerAt] }))
+    lone.receive(dead('peer', 1, status === 'left' ? 'peer' : 'other'))
+    lone.advance(10 * 60_000)
+    lone.gossip.receive({ type: 'advertised', ip: found }, lone.now)
+    assert.equal(lone.gossip.context.self.ip, expected)
+  })
+}
+
+test('tells no unknown peer of a loopback address that only stands in', () => {
+  const piggybacks = (bind: string, ip: string) => {
+    const lone = new LoneGossip({ bind })
+    lone.gossip.receive({ type: 'advertised', ip }, lone.now)
+    lone.advance(1_000)
+    return lone.toDetector.some(({ type }) => type === 'piggyback')
+  }
+  assert.equal(piggybacks('0.0.0.0:7946', '127.0.0.1'), false)
+  assert.equal(piggybacks('0.0.0.0:7946', '10.0.0.1'), true)
+  assert.equal(piggybacks('127.0.0.1:7946', '127.0.0.1'), true)
+})
+
 test('announces only the new address when no member lists this node', () => {
   const lone = inPool()
   lone.receive(dead('peer', 1, 'other'))
