@@ -14,7 +14,7 @@ export class Fence {
    */
   #stage: 'clear' | 'paused' | 'unheard' | 'partial' = 'clear'
   #wasMissed = false
-  /** The holders that have asked since the pause, and that no view has had since then, with the time. */
+  /** The holders that have asked since the pause, and that no view has had since then, with the end of the wait. */
   readonly #unlisted = new BoundedMap<string, number>(MAX_UNLISTED_HOLDERS)
 
   get hasPaused(): boolean {
@@ -52,16 +52,16 @@ export class Fence {
   }
 
   /** If all holders were replaced during the pause, this one would agree with itself, and save stale copies. */
-  onUnlistedHolder(id: string, now: number): void {
-    if (this.hasPaused && !this.#unlisted.has(id)) this.#unlisted.set(id, now)
+  onUnlistedHolder(id: string, waitEndsAt: number): void {
+    if (this.hasPaused && !this.#unlisted.has(id)) this.#unlisted.set(id, waitEndsAt)
   }
 
   onListed(ids: Iterable<string>): void {
     for (const id of ids) this.#unlisted.delete(id)
   }
 
-  forgetUnlistedUntil(time: number): void {
-    for (const [id, askedAt] of this.#unlisted) if (askedAt <= time) this.#unlisted.delete(id)
+  endWaits(now: number): void {
+    for (const [id, waitEndsAt] of this.#unlisted) if (waitEndsAt <= now) this.#unlisted.delete(id)
   }
 
   onAgreed(answered: number, unanswered: number): void {

@@ -33,6 +33,11 @@ test(`keeps the guarantees of objects over ${SEEDS} seeds`, async (t) => {
     )
 })
 
+// With this seed, all other holders are replaced during a freeze, and the resumed one lists the new ones after 11 s.
+test('keeps them when a resumed holder is late to list the others', async () => {
+  assert.ok((await runObjects(28)).freeze > 0)
+})
+
 const INSTANCES = IS_FULL_MATRIX ? 30 : 12
 
 test(`keeps them among ${INSTANCES} instances`, async () => {
