@@ -174,40 +174,18 @@ test('tries seeds and failed members at once when an alone node has a network ag
   }
 })
 
-for (const { what, peerAt, status, found, expected } of [
-  {
-    what: 'a member of another host has failed',
-    peerAt: 2,
-    status: 'failed',
-    found: '127.0.0.1',
-    expected: '10.0.0.1',
-  },
-  {
-    what: 'a member of another host has left',
-    peerAt: 2,
-    status: 'left',
-    found: '127.0.0.1',
-    expected: '127.0.0.1',
-  },
-  {
-    what: 'a member of this host has failed',
-    peerAt: 1,
-    status: 'failed',
-    found: '127.0.0.1',
-    expected: '127.0.0.1',
-  },
-  {
-    what: 'a member of another host has failed',
-    peerAt: 2,
-    status: 'failed',
-    found: '10.0.0.7',
-    expected: '10.0.0.7',
-  },
+for (const [own, peer, status, found, expected] of [
+  ['10.0.0.1', '10.0.0.2', 'failed', '127.0.0.1', '10.0.0.1'],
+  ['10.0.0.1', '10.0.0.2', 'left', '127.0.0.1', '127.0.0.1'],
+  ['10.0.0.1', '10.0.0.1', 'failed', '127.0.0.1', '127.0.0.1'],
+  ['10.0.0.1', '127.0.0.1', 'failed', '127.0.0.1', '127.0.0.1'],
+  ['10.0.0.1', '10.0.0.2', 'failed', '10.0.0.7', '10.0.0.7'],
+  ['127.0.0.1', '10.0.0.2', 'failed', '127.0.0.7', '127.0.0.7'],
 ]) {
-  test(`advertises ${expected} after finding ${found}, if ${what}`, () => {
+  test(`advertises ${expected} after ${own} if it finds ${found}, and its peer at ${peer} has ${status}`, () => {
     const lone = new LoneGossip({ bind: '0.0.0.0:7946' })
-    lone.gossip.receive({ type: 'advertised', ip: '10.0.0.1' }, lone.now)
-    lone.receive(alive({ incarnation: 1, ...PEER, address: [10, 0, 0, peerAt] }))
+    lone.gossip.receive({ type: 'advertised', ip: own }, lone.now)
+    lone.receive(alive({ incarnation: 1, ...PEER, address: peer.split('.').map(Number) }))
     lone.receive(dead('peer', 1, status === 'left' ? 'peer' : 'other'))
     lone.advance(10 * 60_000)
     lone.gossip.receive({ type: 'advertised', ip: found }, lone.now)
