@@ -158,3 +158,35 @@ test('dials a member that has pinged it alone, unless it has a state', () => {
     assert.equal(lone.dialled.length, hasState ? 0 : 1)
   }
 })
+
+const JOINS: Record<string, () => LoneGossip> = {
+  'join()': () => {
+    const lone = new LoneGossip({ compression: false })
+    lone.command({ type: 'join', seeds: ['127.0.0.5'] })
+    return lone
+  },
+  seeds: () => new LoneGossip({ compression: false, seeds: ['127.0.0.5'] }),
+}
+const pingAlone = (lone: LoneGossip) =>
+  lone.gossip.receive({ type: 'pinged-alone', name: utf8('member'), ip: '127.0.0.5', port: 7946 }, lone.now)
+
+for (const [kind, join] of Object.entries(JOINS))
+  test(`fetches no state that could overtake the response to ${kind}, but does once that has failed`, () => {
+    const { lone, receive } = scene(join())
+    lone.advance(1)
+    assert.equal(lone.dialled.length, 1)
+    lone.receive(alive({ incarnation: 1, name: 'member', address: [127, 0, 0, 5] }))
+    pingAlone(lone)
+    receive('member', 1)
+    assert.equal(lone.answerPings().length, 1)
+    pingAlone(lone)
+    assert.equal(lone.dialled.length, 1)
+  })
+
+test('fetches no state between two attempts to reach its seeds', () => {
+  const lone = JOINS.seeds()
+  lone.advance(1)
+  assert.equal(lone.answerPings().length, 1)
+  pingAlone(lone)
+  assert.equal(lone.dialled.length, 0)
+})
