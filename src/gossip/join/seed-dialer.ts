@@ -91,6 +91,8 @@ interface Dial {
   busySince: number
   attempts: number
   expectedName: Uint8Array | undefined
+  /** Whether the latest attempt has connected, and sends this member's state. */
+  hasSent: boolean
   /** A member that acknowledges pings has the same label, so it closes connections because it is busy. */
   hasAcked: boolean
   /** The port has closed the connection without a response, and has responded to a check in another protocol. */
@@ -180,6 +182,13 @@ export class SeedDialer {
   /** The number of joins in progress. */
   get size(): number {
     return this.#joins.size
+  }
+
+  /** Whether a seed has this member's state, and its response is not merged yet. */
+  get awaitsResponse(): boolean {
+    return [...this.#joins].some(({ dials }) =>
+      [...dials.values()].some(({ state, hasSent }) => state === 'open' && hasSent),
+    )
   }
 
   /** Starts a join. `ticket` identifies it for `cancel`; 0 if it cannot be canceled. */
@@ -368,6 +377,7 @@ export class SeedDialer {
       busySince: Number.POSITIVE_INFINITY,
       attempts: 0,
       expectedName: undefined,
+      hasSent: false,
       hasAcked: false,
       isOtherProtocol: false,
       isBusy: false,
@@ -461,6 +471,10 @@ export class SeedDialer {
     dial.state = 'open'
     dial.startedAt = this.#now
     dial.attempts += 1
+    dial.hasSent = false
+    const onSend = () => {
+      dial.hasSent = true
+    }
     const done = (error: string, findings: Findings) => {
       if (dial.state !== 'open') return
       const { peerEntry = ABSENT, refusal, overload, isNameUnanswered } = findings
@@ -481,7 +495,7 @@ export class SeedDialer {
         )
       this.#advance(join)
     }
-    const exchange = { reason: 'join', oldEvents: join.request.oldEvents, done } as const
+    const exchange = { reason: 'join', oldEvents: join.request.oldEvents, onSend, done } as const
     const names = dial.outcomes.map(({ seed }) => join.request.expectedName?.(seed, dial.address))
     dial.expectedName = names.includes(undefined) ? undefined : names[0]
     dial.pushPullId =

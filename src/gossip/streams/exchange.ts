@@ -45,6 +45,8 @@ export type PeerNodes = Pick<Extract<StreamStep, { kind: 'push-pull' }>, 'bytes'
 export interface Exchange {
   reason: Reason
   oldEvents: OldEvents
+  /** Called once the peer has accepted the connection, before this node's state is sent. */
+  onSend?: () => void
   /** Called before `done` if the peer's state was merged. */
   onMerged?: ((state: PeerNodes) => void) | undefined
   done(error: string, findings: Findings): void
